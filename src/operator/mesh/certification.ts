@@ -109,7 +109,8 @@ export interface CertifiedContent extends Omit<CertifiedNames, "crlUrl"> {
 
 /**
  * Creates the newest generation's cross-certificate. The TBS certificate is deterministic, so that an external root has
- * to sign only once: validity runs from the block that activated the keys until the root expires.
+ * to sign only once: validity runs from the block that activated the keys until the root expires. A further certificate
+ * of a generation begins a second after the previous one, which gives them a signed order for small devices.
  * @param earlier number of earlier certificates of this generation
  */
 async function crossCertificate(
@@ -119,8 +120,10 @@ async function crossCertificate(
   earlier: number,
 ): Promise<Uint8Array> {
   const { records } = await readMeshState(ledger, { contracts: ["registry", "groupKeys"] });
+  const { projection } = await readCertifiedState(ledger);
+  const previous = crossCertificateOf(projection, facts.generation);
   const first = records.generationBlocks.get(BigInt(facts.generation));
-  const notBefore = await validFrom(ledger, first);
+  const notBefore = Math.max(await validFrom(ledger, first), (previous?.notBefore ?? 0) + 1);
   const { notAfter } = decodeX509Certificate(root.certificate, "root");
   const serial = sha256(
     concatBytes(
@@ -139,7 +142,7 @@ async function crossCertificate(
     facts,
     hosts: withSharedNames(hosts, shared),
     names,
-    secondListFormat: secondListFormat || hasSecondListFormat((await readMeshState(ledger)).projection.certifications),
+    secondListFormat: secondListFormat || hasSecondListFormat(projection.certifications),
     serial,
     notBefore,
     notAfter,

@@ -25,7 +25,12 @@ import { successionValues } from "../../../src/ca/core/roots/root-steps.js";
 import { checkAuthorship, checkLeftOut, checkRootKey } from "../../../src/commands/doctor/root-checks.js";
 import { leftOutStatus } from "../../../src/commands/mesh/left-out.js";
 import { readOperatedMesh } from "../../../src/operator/issuer/operated-mesh.js";
-import { certifyGroupKeys, groupFacts, postCertificate } from "../../../src/operator/mesh/certification.js";
+import {
+  certifyGroupKeys,
+  groupFacts,
+  newestCrossCertificate,
+  postCertificate,
+} from "../../../src/operator/mesh/certification.js";
 import { namesOf } from "../../../src/operator/mesh/certified-names.js";
 import {
   addLaterRoot,
@@ -162,6 +167,16 @@ describe("the founder of a mesh whose root key is stolen", function () {
     const own = hostTexts(hosts).filter((host) => !host.endsWith(".swarm.internal"));
     return { hosts: own, names, shared: hosts.shared, crlUrl };
   }
+
+  it("lets each further cross-certificate of a generation begin a second later, and serves it at once", async () => {
+    const founder = await world.folder();
+    const starts: number[] = [];
+    for (const content of [OWN, THIEF, OWN]) {
+      await certify(founder, content);
+      starts.push((await newestCrossCertificate(founder.ledger))?.notBefore ?? 0);
+    }
+    expect(starts.map((start) => start - (starts[0] ?? 0))).to.deep.equal([0, 1, 2]);
+  });
 
   describe("or is replaced with an overlap", () => {
     /** Returns a function that certifies other names under the new root. */
