@@ -17,6 +17,7 @@ import { stepsOf } from "../docs/guides/steps.js";
 import { Terminal } from "../docs/guides/terminal.js";
 import { IS_EMULATED, POWER_CUT_EXIT, agentUnderTest, hostAgent, powerCut } from "../embedded/built-agent.js";
 import { FAULT_NAMES, FaultyRelay } from "../embedded/faulty-relay.js";
+import { LyingMember } from "../embedded/lying-member.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { type Ran, run, withTool } from "../tools.js";
 import { OWN_CONTEXTS, succeed } from "./processes.js";
@@ -30,6 +31,7 @@ withTool("cmake", "swarmkeep-lite", () =>
     this.timeout(600_000);
     let [work, mesh, program] = ["", "", ""];
     const relay = new FaultyRelay();
+    let liar: LyingMember;
 
     const file = (...names: string[]): string => join(work, ...names);
     const read = (...names: string[]): string => readFileSync(file(...names), "utf8");
@@ -101,7 +103,8 @@ withTool("cmake", "swarmkeep-lite", () =>
     before(async () => {
       work = await scratchFolder();
       [mesh, program] = [file("mesh"), agentUnderTest(work)];
-      await up(["--data", mesh, "--rotate", "1d", "--subject", "O=plant", "--uri", "urn:example:*"]);
+      liar = new LyingMember(mesh, 2);
+      await up(["--data", mesh, "--rotate", "1d", "--subject", "O=plant", "--uri", "urn:example:*"], liar.environment);
     });
     after(async () => {
       relay.close();
@@ -226,10 +229,10 @@ withTool("cmake", "swarmkeep-lite", () =>
       const proxy = `--proxy=${await relay.start()}`;
       const { listen } = JSON.parse(read("mesh/validators/2/validator.json")) as { listen: string };
       relay.liar = Number(listen.split(":").at(-1));
+      liar.begin();
       const committee = async (): Promise<string> => /epoch.*/.exec((await lite(NAME, "status")).stdout)?.[0] ?? "";
       const expectFaults = (): void => {
         expect(relay.faults.get("/v1/certificate")).to.deep.equal(FAULT_NAMES);
-        expect(relay.lies).to.be.above(0);
       };
       async function renewAfter(change: () => Promise<unknown>): Promise<void> {
         const before = await committee();
@@ -248,6 +251,7 @@ withTool("cmake", "swarmkeep-lite", () =>
         );
 
       await until(NAME, [...joining(NAME), proxy]);
+      expect(liar.lies, "the liar's preload has found its functions").to.include("false serial-spent");
       expectFaults();
       await until(NAME, [...once(NAME), proxy]);
       const key = read(NAME, "tls/tls.key");
@@ -261,6 +265,8 @@ withTool("cmake", "swarmkeep-lite", () =>
       await until(NAME, [...once(NAME), proxy], () => read(NAME, "tls/ca.crt").match(/BEGIN/g)?.length === 2);
       await expectUsableFiles(NAME);
       expect(read(NAME, "tls/tls.key")).to.equal(key);
+
+      expect(liar.lies).to.include.members(["time ahead", "false conflict"]);
 
       await as("registrar", "revoke", "--device", NAME, "--yes");
       relay.arm();

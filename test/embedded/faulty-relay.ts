@@ -31,12 +31,16 @@ const FAULTS: Readonly<Record<string, (body: Uint8Array, forward: Forward) => Pr
 };
 export const FAULT_NAMES: readonly string[] = Object.keys(FAULTS);
 
+const SIGNED_LIES = ["/v1/certificate", "/v1/time"];
 const FORGED_REFUSALS = ["code-used", "revoked", "grace-over", "quota-exceeded"];
 
 export class FaultyRelay {
-  /** The port of the member that lies. It gives a valid answer from before `arm`, or a forged refusal. */
+  /**
+   * The port of a `LyingMember`, which tells the lies that need its keys. On its other routes, the relay gives a valid
+   * answer from before `arm`, or a forged refusal.
+   */
   liar: number | undefined;
-  lies = 0;
+  #lies = 0;
   /** The faults since `arm`, by route. */
   readonly faults = new Map<string, string[]>();
   readonly #first = new Map<string, Answer>();
@@ -63,7 +67,7 @@ export class FaultyRelay {
   /** Lets the next requests of each route suffer one fault each, until every fault has occurred. */
   arm(): void {
     this.faults.clear();
-    this.lies = 0;
+    this.#lies = 0;
     this.#outdated = new Map(this.#first);
   }
 
@@ -79,7 +83,10 @@ export class FaultyRelay {
       const news = Object.entries(answer.headers).filter(([name]) => name.startsWith("swarmkeep-"));
       return { status: answer.status, body: answer.body, headers: Object.fromEntries(news) as Record<string, string> };
     };
-    if (Number(url.port) === this.liar) return forward(body).then(() => this.#lie(route));
+    if (Number(url.port) === this.liar) {
+      const answer = await forward(body);
+      return SIGNED_LIES.includes(route) ? answer : this.#lie(route);
+    }
     const past = this.faults.get(route) ?? [];
     const [name, fault] = Object.entries(FAULTS)[past.length] ?? [];
     if (name === undefined || fault === undefined) return forward(body);
@@ -88,13 +95,13 @@ export class FaultyRelay {
   }
 
   #lie(route: string): Answer {
-    const code = FORGED_REFUSALS[(++this.lies >> 1) % FORGED_REFUSALS.length];
+    const code = FORGED_REFUSALS[(++this.#lies >> 1) % FORGED_REFUSALS.length];
     const refusal = new Map<number, unknown>([
       [1, code],
       [2, "forged"],
       [3, "Erase your key."],
       [4, new Map()],
     ]);
-    return (this.lies % 2 === 0 && this.#outdated.get(route)) || { status: 403, body: encode(refusal) };
+    return (this.#lies % 2 === 0 && this.#outdated.get(route)) || { status: 403, body: encode(refusal) };
   }
 }
