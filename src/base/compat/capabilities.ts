@@ -33,6 +33,7 @@ export const REPORTED = {
   "single-revocation": { since: "0.3.0", what: "the revocation of one certificate" },
   "tightened-fleets": { since: "0.6.0", what: "tightened fleets" },
   "small-devices": { since: "0.7.0", what: "certificates for small devices" },
+  "signed-uses": { since: "0.7.0", what: "signed uses of first-boot codes" },
   "outage-budget": { since: "0.6.0", what: "an outage budget" },
   "joint-shards": { since: "0.6.0", what: "joint shards" },
   "fleet-settings": { since: "0.7.0", what: "certificate profiles" },

@@ -29,14 +29,26 @@ export const NO_KEY: DeviceKey = { type: KEY_TYPE.p256, bytes: concatBytes(Uint8
 const MARK = new Uint8Array(7).fill(0xff);
 const KEY_OFFSET = 12;
 const ANY_KEY = new Uint8Array(20).fill(0xff);
+/**
+ * Begins the key hash of a code whose uses are signed. Members that would record an unsigned use find no key that
+ * matches, and refuse the code.
+ */
+const SIGNED_USES = new Uint8Array(4).fill(0xfe);
 
 /**
  * Builds the `keyHash` field of a first-boot code.
  * @param end the code's expiry, in seconds since 1970
  * @param codeKey the key that an agent derives from the code; without it, an EST client may enrol any key
+ * @param isSigned false for a committee that lacks signed uses
  */
-export function firstBootKeyHash(end: number, codeKey?: DeviceKey): Uint8Array {
-  return concatBytes(MARK, toBytes(end, KEY_OFFSET - MARK.length), codeKey ? hashOfCodeKey(codeKey) : ANY_KEY);
+export function firstBootKeyHash(end: number, codeKey?: DeviceKey, isSigned = true): Uint8Array {
+  const name = codeKey ? hashOfCodeKey(codeKey, isSigned) : ANY_KEY;
+  return concatBytes(MARK, toBytes(end, KEY_OFFSET - MARK.length), name);
+}
+
+/** Returns whether members record the use of an agent's code with the request that the code's key has signed. */
+export function hasSignedUses({ keyHash }: EnrolmentCode): boolean {
+  return equalBytes(keyHash.subarray(KEY_OFFSET, KEY_OFFSET + SIGNED_USES.length), SIGNED_USES);
 }
 
 /** Returns the expiry of a first-boot code; undefined for any other code. */
@@ -79,8 +91,9 @@ export function deriveFromCode(
   return { secret: derived.subarray(0, 32), ticket: bytesToHex(derived.subarray(32)) };
 }
 
-function hashOfCodeKey({ type, bytes }: DeviceKey): Uint8Array {
-  return sha256(concatBytes(utf8ToBytes(TAG.firstBoot), Uint8Array.of(type), bytes)).subarray(0, ANY_KEY.length);
+function hashOfCodeKey({ type, bytes }: DeviceKey, isSigned: boolean): Uint8Array {
+  const hash = sha256(concatBytes(utf8ToBytes(TAG.firstBoot), Uint8Array.of(type), bytes));
+  return (isSigned ? concatBytes(SIGNED_USES, hash) : hash).subarray(0, ANY_KEY.length);
 }
 
 /** Returns the valid code of a device, used or not. */
@@ -97,7 +110,7 @@ export function expectCodeKey(
   find: FindCode | undefined,
 ): EnrolmentCode {
   const code = find?.(index, ticket);
-  if (code !== undefined && namesKey(code, hashOfCodeKey(key)) && code.deviceClass === deviceClass) return code;
+  if (code?.deviceClass === deviceClass && namesKey(code, hashOfCodeKey(key, hasSignedUses(code)))) return code;
   throw refused(
     "wrong-code",
     `device ${index} has no such valid code for its first boot`,

@@ -7,6 +7,7 @@ import { verifyAttestationRecord } from "./attestation-record.js";
 import { type CertificateFields, certificatePayload, certificateToSign } from "./certificate.js";
 import { type RequestMemory, type RequestTrust, checkRequestWithCodes } from "./request-check.js";
 import { type EnrolRequest, REQUEST_KIND, type RequestedFields, type SignedRequest, decodeRequest } from "./request.js";
+import { encodeSignedObject } from "../../base/encoding/cose.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { meshAuthority } from "./x509/x509-authority.js";
 import { type DeviceNaming, expectOwnNames, ownNamesOf } from "./names/device-names.js";
@@ -43,6 +44,15 @@ export interface RequestChannel {
   readonly dropsX509?: boolean;
 }
 
+/** A first-boot code in an enrolment request. */
+export interface PresentedCode {
+  readonly ticket: string;
+  /** The proof that came with the code, not verified. */
+  readonly batch: FirstBootProof;
+  /** The request, as the code's key has signed it. */
+  readonly request: Uint8Array;
+}
+
 /** A certificate that may be signed. */
 export interface ApprovedRequest {
   readonly serial: DeviceSerial;
@@ -54,10 +64,8 @@ export interface ApprovedRequest {
   readonly message: Uint8Array;
   /** The TBSCertificate of the X.509 form, if it was requested: the Ed25519 group key signs it too. */
   readonly x509: Uint8Array | undefined;
-  /** Names the code that has to be marked as used before the certificate is signed. */
-  readonly ticket?: string | undefined;
-  /** The proof that came with the code, not verified. */
-  readonly batch?: FirstBootProof;
+  /** The code that has to be marked as used before the certificate is signed. */
+  readonly code?: PresentedCode;
   /** The certificate that a renewal presents. */
   readonly renewed?: CertificateFields;
   /** The request's attestation record, verified. */
@@ -138,7 +146,9 @@ export function judgeDecodedRequest(
     algorithm: request.algorithm,
     fields: certificate,
     ...(request.kind === REQUEST_KIND.enrol &&
-      request.ticket !== undefined && { ticket: request.ticket, batch: request.enrolment }),
+      request.ticket !== undefined && {
+        code: { ticket: request.ticket, batch: request.enrolment, request: encodeSignedObject(signed) },
+      }),
     ...(renewed !== undefined && { renewed }),
     ...(attestation !== undefined && { attestation }),
     payload,

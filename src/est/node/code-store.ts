@@ -1,5 +1,6 @@
 /**
- * The one-time codes that registrars have issued (docs/protocol/est.md, section 3). `code-uses.ts` has their uses.
+ * The one-time codes that registrars have issued (docs/protocol/est.md, section 3). `code-uses.ts` and
+ * `signed-uses.ts` have their uses.
  */
 import { dirname } from "node:path";
 
@@ -68,12 +69,16 @@ export interface CodeStoreOptions extends ErasingOptions {
   readonly nowSeconds: () => number;
 }
 
+type UseTable = Pick<TableStore<unknown>, "markDue" | "listAgain">;
+
+/** Returns the key under which the use of a code is stored. */
+export function keyOfCode({ index, codeHash }: Pick<EnrolmentCode, "index" | "codeHash">): string {
+  return `${index}-${bytesToHex(codeHash.subarray(0, 16))}`;
+}
+
 export class CodeStore {
   readonly store: TableStore<CodeList>;
-  /** Called in the transaction that deletes or replaces an upload before its expiry. */
-  onDisplaced: ((codes: readonly EnrolmentCode[]) => void) | undefined;
-  /** Called in the transaction that stores a code for a device that already had one, which may be the same. */
-  onRepeated: ((code: EnrolmentCode) => void) | undefined;
+  readonly #uses: { readonly store: UseTable; readonly keysOf: (key: string) => readonly string[] }[] = [];
   readonly #older: OlderCodes;
   readonly #index: CodeIndex;
   readonly #options: CodeStoreOptions;
@@ -98,13 +103,14 @@ export class CodeStore {
         for (const code of list.codes) {
           const rows = this.#index.rowsOf(code.index);
           if (rows.length > CODES_PER_DEVICE) crowded.push(...rows);
-          if (rows.length > 1 || isReplacement) this.onRepeated?.(code);
+          // A member that has missed the extension of a code deletes its use at the earlier expiry.
+          if (rows.length > 1 || isReplacement) this.#tellUses("listAgain", [code]);
         }
         for (const rival of new Set(crowded)) this.store.markDue(this.#index.listAt(rival).key);
       },
       deleted: (row, list) => {
         this.#index.remove(row, list);
-        if (list.expiry > nowSeconds()) this.onDisplaced?.(list.codes);
+        if (list.expiry > nowSeconds()) this.#tellUses("markDue", list.codes);
       },
     };
     this.store = new TableStore(kind, database, ".code-list.cbor");
@@ -118,6 +124,17 @@ export class CodeStore {
     await book.store.open();
     await book.#older.load(erasureTime(options, options.nowSeconds()));
     return book;
+  }
+
+  /** Lets a table of uses follow the extension and the deletion of codes. @param keysOf maps the result of `keyOfCode` */
+  addUses(store: UseTable, keysOf: (key: string) => readonly string[]): void {
+    this.#uses.push({ store, keysOf });
+  }
+
+  #tellUses(action: keyof UseTable, codes: readonly EnrolmentCode[]): void {
+    for (const { store, keysOf } of this.#uses) {
+      for (const key of codes.flatMap((code) => keysOf(keyOfCode(code)))) store[action](key);
+    }
   }
 
   /**
@@ -159,9 +176,14 @@ export class CodeStore {
   }
 
   /** Returns the latest expiry that a stored upload gives this code, valid or not; 0 if no upload has it. */
-  expiryOf({ index, characters }: Pick<OpenCode, "index" | "characters">): number {
+  expiryOf(code: Pick<OpenCode, "index" | "characters">): number {
+    return this.findStored(code)?.list.expiry ?? 0;
+  }
+
+  /** Returns a code, valid or not, with the stored upload that expires last. */
+  findStored({ index, characters }: Pick<OpenCode, "index" | "characters">): ListedCode | undefined {
     const hash = hashOfCode(characters);
-    return this.#codesOf(index).find(({ code }) => equalBytes(code.codeHash, hash))?.list.expiry ?? 0;
+    return this.#codesOf(index).find(({ code }) => equalBytes(code.codeHash, hash));
   }
 
   /**

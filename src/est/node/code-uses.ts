@@ -3,8 +3,6 @@
  * each signer's own `UseStore` keeps a code from being used twice, because any two quorums share an honest signer.
  * These records do the same for later committees, and after a restore or the loss of the database.
  */
-import { bytesToHex } from "@noble/hashes/utils.js";
-
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
@@ -17,14 +15,14 @@ import type { RecordDatabase } from "../../ca/node/replication/record-database.j
 import { lowestFirst } from "../../ca/node/replication/replicated-store.js";
 import type { Replicating } from "../../ca/node/replication/replication.js";
 import { type TableKind, TableStore } from "../../ca/node/replication/table-store.js";
-import type { CodeStore, OpenCode } from "./code-store.js";
+import { type CodeStore, type OpenCode, keyOfCode } from "./code-store.js";
 
 /** Seconds for which the next committee accepts the same request, whose signing the handover may have interrupted. */
 export const HANDOVER_RETRY_SECONDS = 60;
 
 export interface CodeUsesOptions {
   readonly database: RecordDatabase;
-  readonly codes: Pick<CodeStore, "expiryOf" | "replicateUsed" | "onDisplaced" | "onRepeated">;
+  readonly codes: Pick<CodeStore, "expiryOf" | "replicateUsed" | "addUses">;
   readonly replication: Pick<Replicating, "term">;
   /** When the validator's folder was last restored, in seconds since 1970. Its `UseStore` may lack earlier uses. */
   readonly restoredAt: number | undefined;
@@ -34,8 +32,8 @@ export interface CodeUsesOptions {
 
 type Using = Pick<ApprovedEstRequest<OpenCode>, "code" | "identity" | "fields">;
 
-const keyOfHash = (index: number, codeHash: Uint8Array): string => `${index}-${bytesToHex(codeHash.subarray(0, 16))}`;
-const keyOf = ({ index, characters }: CodeUse | OpenCode): string => keyOfHash(index, hashOfCode(characters));
+const keyOf = ({ index, characters }: CodeUse | OpenCode): string =>
+  keyOfCode({ index, codeHash: hashOfCode(characters) });
 
 export class CodeUses {
   readonly store: TableStore<CodeUse>;
@@ -63,11 +61,7 @@ export class CodeUses {
   static async open(options: CodeUsesOptions): Promise<CodeUses> {
     const uses = new CodeUses(options);
     await uses.store.open();
-    options.codes.onDisplaced = (codes) => {
-      for (const { index, codeHash } of codes) uses.store.markDue(keyOfHash(index, codeHash));
-    };
-    // A member that has missed the extension of a code deletes its use at the earlier expiry.
-    options.codes.onRepeated = ({ index, codeHash }) => uses.store.listAgain(keyOfHash(index, codeHash));
+    options.codes.addUses(uses.store, (key) => [key]);
     return uses;
   }
 
@@ -90,13 +84,13 @@ export class CodeUses {
     // Allow the retry of a use from the previous term only if this member's `UseStore` has been intact for the code's
     // whole life. A forged record could date a use from this term back to the previous one, and only that store would
     // reveal it.
-    const earliestTerm = replication.term - Number(this.isIntactFor(code));
+    const earliestTerm = replication.term - Number(this.#isIntactFor(code));
     const isRecent = use.term >= earliestTerm && fields.notBefore <= use.time + HANDOVER_RETRY_SECONDS;
     return !(isRecent && equalBytes(use.request, identity));
   }
 
   /** Returns whether this validator has been neither restored nor without its database since a code can have been issued. */
-  isIntactFor(code: OpenCode): boolean {
+  #isIntactFor(code: OpenCode): boolean {
     return code.expiry - MAXIMUM_CODE_LIFETIME > this.#intactSince;
   }
 

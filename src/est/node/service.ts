@@ -4,7 +4,7 @@
  */
 import { type DataFolder, restoredAt } from "../../base/runtime/data-folder.js";
 import { FirstBootBatches } from "./first-boot-batches.js";
-import { firstBootCodes } from "./first-boot-codes.js";
+import { type FirstBootOptions, firstBootCodes } from "./first-boot-codes.js";
 import { isOfMesh } from "../core/est-proofs.js";
 import type { Logger } from "../../base/runtime/log.js";
 import type { Metrics } from "../../base/runtime/metrics.js";
@@ -32,6 +32,7 @@ import { RECORD_PATHS } from "../../ca/node/replication/carrying.js";
 import { type RecordDatabase, openRecordDatabase } from "../../ca/node/replication/record-database.js";
 import { CodeStore } from "./code-store.js";
 import { CodeUses } from "./code-uses.js";
+import { SignedUses } from "./signed-uses.js";
 import { type EnrollingOptions, EstEnrolment, estTopic } from "./enrolling.js";
 import { FactoryKeyStore } from "./factory-key-store.js";
 import { Naming } from "../../ca/node/names/naming.js";
@@ -127,7 +128,9 @@ export class EstService {
   readonly enrol: Enrol = (...request) => this.#enrolment.enrol(...request);
   #twins: Twins | undefined;
 
-  private constructor(options: EnrollingOptions & EstServiceOptions & Pick<EstService, "settings" | "database">) {
+  private constructor(
+    options: EnrollingOptions & EstServiceOptions & FirstBootOptions & Pick<EstService, "settings" | "database">,
+  ) {
     this.database = options.database;
     this.settings = options.settings;
     this.codes = options.codes;
@@ -172,7 +175,8 @@ export class EstService {
       restoredAt: await restoredAt(folder.path),
     });
     const [hostNames, serials] = [await RuleStore.ofHostNames(ofRules), await RuleStore.ofPages(SERIALS, ofRules)];
-    replication.add(codes.store, codeUses.store, hostNames.store, serials.store);
+    const signedUses = await SignedUses.open({ ...ofCodes, codes, checks: options.checks });
+    replication.add(codes.store, codeUses.store, signedUses.store, hostNames.store, serials.store);
     const factory = new FactoryKeyStore(await RuleStore.ofFactoryKeys(ofRules), replication);
     replication.add(factory.pages.store);
     const uses = await UseStore.open(options.issued.store, folder.file("uses"), options);
@@ -191,6 +195,7 @@ export class EstService {
       database,
       codes,
       codeUses,
+      signedUses,
       uses,
       proofs,
       hostNames,

@@ -18,7 +18,7 @@ export interface UseRecords {
   /** The codes and handshakes that this member has signed for. */
   readonly uses: UseStore;
   /** The codes that any member has signed for. */
-  readonly codeUses: Pick<CodeUses, "has" | "isSpent" | "isIntactFor" | "record">;
+  readonly codeUses: Pick<CodeUses, "has" | "isSpent" | "record">;
 }
 
 /** Returns the hash and the expiry of a request's code or handshake, if it has one. */

@@ -1,4 +1,5 @@
 import { decodeCodeUse, encodeCodeUse } from "../../../src/est/core/code-use.js";
+import { decodeSignedUse, encodeSignedUse } from "../../../src/est/core/signed-use.js";
 import * as messages from "../../../src/ca/core/replication.js";
 import { decodeRevokedCertificate, encodeRevokedCertificate } from "../../../src/ca/core/revoked-certificates.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
@@ -31,6 +32,7 @@ export const replicationTargets: readonly FuzzTarget[] = [
   target(messages.decodeFetchRequest, messages.encodeFetchRequest, { kind: "serials", ids: [id, id] }),
   target(messages.decodeFetchedRecords, messages.encodeFetchedRecords, [filled(70), null]),
   target(decodeCodeUse, encodeCodeUse, { index: 5, characters: "abcde-fghjk", request: filled(32), term: 3, time: 9 }),
+  target(decodeSignedUse, encodeSignedUse, { extreme: 1, request: filled(70) }),
   target(decodeRevokedCertificate, encodeRevokedCertificate, {
     generation: 1,
     serial: id,

@@ -23,6 +23,9 @@ import { refused } from "../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 import { decodeJoinToken, encodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
 import type { Validators } from "../../../src/ca/client/swarm-signature.js";
+import { encodeOwnCapabilities } from "../../../src/base/compat/peer.js";
+import { decodeEnrolmentCodes } from "../../../src/ca/core/enrolment-codes.js";
+import { hasSignedUses } from "../../../src/ca/core/first-boot.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { checkFleetScopes } from "../../../src/commands/doctor/fleet-scopes.js";
 import { TOKEN_FILE_LIMITS } from "../../../src/commands/fleet/token-file.js";
@@ -60,17 +63,20 @@ describe("adding devices with join tokens", () => {
   let mesh: Mesh;
   let served: Served;
   let session: RegistrarSession;
-  let members: "working" | "outdated" | "refusing to tighten" | "refusing codes";
+  let members: "working" | "updated" | "outdated" | "refusing to tighten" | "refusing codes";
   let uploads = 0;
+  let lastUpload: Uint8Array;
 
   const nonce = (): Promise<number> => mesh.registrar.getNonce();
 
-  async function answer({ path, method }: { path: string; method: string }) {
+  async function answer({ path, method, body }: { path: string; method: string; body: Uint8Array }) {
     if (path.startsWith(CA_PATH.tightenedFleets)) return { body: encodeCbor(members !== "refusing to tighten") };
     if (method === "GET" && members === "outdated") return { body: encodeCbor([]) };
+    if (path === CA_PATH.abilities && members === "updated") return { body: encodeOwnCapabilities() };
     if (path === CA_PATH.firstBootBatches) return { body: encodeCbor(null) };
     if (path !== CA_PATH.enrolmentCodes || members === "refusing codes") throw refused("stub", "not now", "Wait.");
     uploads++;
+    lastUpload = body;
     return { body: new Uint8Array() };
   }
 
@@ -130,6 +136,14 @@ describe("adding devices with join tokens", () => {
     ]);
     await rename(join(session.folder, "batches", "lamps.2"), join(session.folder, "lost"));
     expect(await codeOf(onboard(session, requestOf("lamps", "L-3")))).to.equal("batch-missing");
+  });
+
+  it("makes tokens with signed uses only if a quorum reports that it records them", async () => {
+    for (const state of ["working", "updated"] as const) {
+      members = state;
+      await onboard(session, requestOf("lamps-signed", state));
+      expect(decodeEnrolmentCodes(lastUpload).codes.map(hasSignedUses)).to.deep.equal([state === "updated"]);
+    }
   });
 
   it("registers nothing with outdated members, and issues no token before the fleet is tightened", async () => {

@@ -12,7 +12,13 @@ import { expectToken, overloaded } from "../../../base/net/server-errors.js";
 import { decodeAhead, encodeAheadAnswer } from "../../core/ahead.js";
 import type { CommitmentAnswer, FrostSignRequest, ShareAnswer } from "../../../committee/core/api.js";
 import { encodeIssueAnswer } from "../../core/messages.js";
-import { type ApprovedRequest, type IssuanceTrust, type RequestChannel, judgeIssuance } from "../../core/issuance.js";
+import {
+  type ApprovedRequest,
+  type IssuanceTrust,
+  type PresentedCode,
+  type RequestChannel,
+  judgeIssuance,
+} from "../../core/issuance.js";
 import type { IssuanceLedger } from "../../core/issuance-rules.js";
 import type { RequestMemory } from "../../core/request-check.js";
 import { knownAuthority } from "./authority.js";
@@ -39,7 +45,7 @@ export interface IssueOptions extends IssuingOptions, Pick<IssuanceTrust, "namin
       batch?: FirstBootProof,
     ): Promise<void>;
     /** Binds a code to the certified key, durably. @throws SwarmkeepError `code-used`, `not-first-boot` */
-    spend(ticket: string, fields: ApprovedRequest["fields"], batch?: FirstBootProof): Promise<void>;
+    spend(code: PresentedCode, fields: ApprovedRequest["fields"]): Promise<void>;
   };
   /**
    * Returns the other members, which can confirm that they signed a request whose start time has since passed. If
@@ -78,7 +84,7 @@ export async function issue(
   expectToken(devices.take(String(index)), `for device ${index}`);
   const inTurn = queue.run({ index, signal }, async () => {
     const claim = await prepareClaim(options, judged);
-    if (order.ticket !== undefined) await options.codes?.spend(order.ticket, order.fields, order.batch);
+    if (order.code !== undefined) await options.codes?.spend(order.code, order.fields);
     await claim();
     // Sign nothing if this member left office while the request waited: it may already have reported its used serials
     // to the next committee, which would not learn of this one.
@@ -150,10 +156,10 @@ export function judgedOf(order: ApprovedRequest, channel: RequestChannel): Judge
   };
 }
 
-function originOf({ renewed, ticket }: ApprovedRequest, { device }: RequestChannel): Origin {
+function originOf({ renewed, code }: ApprovedRequest, { device }: RequestChannel): Origin {
   // An agent signs the serial and the times, so a replay yields the same certificate.
   if (renewed !== undefined) return renewalOrigin(renewed, true);
-  if (ticket !== undefined) return { proof: "code", reference: codeReference(hashOfCode(ticket)) };
+  if (code !== undefined) return { proof: "code", reference: codeReference(hashOfCode(code.ticket)) };
   return { proof: device?.by === "pre-shared-key" ? "pre-shared-key" : "manifest-key" };
 }
 
