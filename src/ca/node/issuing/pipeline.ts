@@ -27,6 +27,8 @@ export interface JudgedCertificate {
   readonly facts: CertificateFacts;
   /** The requester's proof and scope, which the record notes together with the names. */
   readonly origin?: Origin & { readonly scope: string };
+  /** Set if the forwarder of an agent's request has chosen terms that the agent did not sign. */
+  readonly isSteered?: boolean;
   /** Set if the start time has passed, so that the request is only acceptable as a repeat of an earlier one. */
   readonly lateRepeat?: LateRepeat | undefined;
   /** Set if the requester's proof is good for one certificate only, such as a one-time code. */
@@ -52,7 +54,7 @@ export type Claim = () => Promise<void>;
  */
 export async function prepareClaim(
   { signingStatus, issued, inheritance, prover, nowSeconds }: IssuingOptions,
-  { serial, compact, x509, facts, origin, lateRepeat, singleUse }: JudgedCertificate,
+  { serial, compact, x509, facts, origin, lateRepeat, singleUse, isSteered = false }: JudgedCertificate,
   forwarder?: Forwarder,
 ): Promise<Claim> {
   const forms = new Map<Form, Uint8Array>();
@@ -76,8 +78,8 @@ export async function prepareClaim(
     const last = x509 === undefined ? FORM.compact : FORM.x509;
     const entry = entryOfFacts(serial.index, facts);
     const notes = origin ? detailNotes(entry, last, detailsOf(origin, x509)) : [];
-    // An agent signs its key, serial and times, so its forwarder can change nothing, and is not worth a row.
-    if (forwarder !== undefined && facts.way !== "own") notes.push(forwarderNote(entry, forwarder));
+    // The forwarder of a request with a signed key, serial and times can change nothing, and is not worth a row.
+    if (forwarder !== undefined && (facts.way !== "own" || isSteered)) notes.push(forwarderNote(entry, forwarder));
     const claims: Promise<void>[] = [];
     if (origin !== undefined && isEnrolment(origin.proof)) {
       const fleet = Number(projection.batchOf(BigInt(serial.index))?.fleetId ?? 0);

@@ -6,19 +6,25 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
+import type { FrostSigning } from "../../../committee/node/published.js";
 import { type ApprovedRequest, type RequestChannel, judgeDecodedRequest } from "../../core/issuance.js";
 import type { DeviceSettings } from "../../core/relayed-renewal.js";
 import { REQUEST_KIND, decodeRequest } from "../../core/request.js";
 import { decodeForwardedRequest, smallDeviceBinding } from "../../core/small-device.js";
 import { type ChosenTerms, completedRequest } from "../../core/small-device-terms.js";
 import { certificateOf } from "../../record/entries.js";
+import { fingerprintOf } from "../record/certificate-log.js";
 import { unlessRefused } from "../record/requesters.js";
 import { type JudgedAgentRequest, judgedOf, judgingState } from "./agent-requests.js";
 import { isRefusal } from "./collecting.js";
+import { withPatience } from "./impatient-peers.js";
 import { recordPending } from "./inheritance.js";
 import { FORM } from "./issued-store.js";
 import { type PreparedForms, type RelayedJudge, prepareForms } from "./relaying.js";
 import type { RenewingOptions } from "./renewing.js";
+
+/** How long a signer waits for the members that confirm a repeat. It has to answer within the coordinator's patience. */
+const WITNESS_MILLISECONDS = 1_500;
 
 export interface SmallDeviceOptions extends RenewingOptions {
   readonly bls: Bls;
@@ -55,7 +61,8 @@ export async function judgeSmallDevice(
 ): Promise<SmallDeviceRequest> {
   const signed = decodeRequest(encoded);
   const { request } = signed;
-  const { replication, checks, members } = options;
+  const { replication, checks } = options;
+  const members = (): FrostSigning => withPatience(options.members(), WITNESS_MILLISECONDS);
   // A new member may not have read the codes of the previous committee yet.
   if (request.kind === REQUEST_KIND.enrol && request.ticket !== undefined) await replication.expectReady();
   const settings = await options.settingsOf(request);
@@ -64,10 +71,11 @@ export async function judgeSmallDevice(
     const { trust, ledger, now, memory } = judgingState(options);
     const completed = { ...signed, request: completedRequest(request, chosen, trust, ledger, now) };
     const order = judgeDecodedRequest(completed, trust, { ...ledger, isLateRepeat }, channel, now, checks, memory);
-    if (!isLateRepeat) return judgedOf(order, channel);
+    const judged = { ...judgedOf(order, channel), isSteered: true };
+    if (!isLateRepeat) return judged;
     const lateness = notRepeated(chosen.notBefore);
     if (!isNews(order)) throw lateness;
-    return { ...judgedOf(order, channel), lateRepeat: { lateness, ledger, members } };
+    return { ...judged, lateRepeat: { lateness, ledger, members } };
   }
 
   const fresh = judge({ period, notBefore: request.notBefore }, false);
@@ -100,8 +108,8 @@ export async function prepareSmallDevice(
   coordinator: number,
 ): Promise<PreparedForms> {
   const { inheritance, codes } = options;
-  const { serial, ticket, fields, batch } = judged.order;
-  if (ticket !== undefined) await codes?.expectOpen(ticket, fields, batch);
+  const { serial, code, fields } = judged.order;
+  if (code !== undefined) await codes?.expectOpen(code.ticket, fields, code.batch);
   await inheritance.learn(serial);
   // More than f members have reported an inherited claim, so an honest one has checked its start time.
   const lateRepeat = judged.lateRepeat && !isClaimed(options, judged) ? judged.lateRepeat : undefined;
@@ -109,13 +117,28 @@ export async function prepareSmallDevice(
     throw isRefusal(error, "serial-taken") ? withEarlierStart(options, request, error) : error;
   };
   const prepared = await prepareForms(options, { ...judged, lateRepeat }, coordinator).catch(explain);
+  expectOneSerial(options, judged);
   return {
     ...prepared,
     async claim() {
-      if (ticket !== undefined) await codes?.spend(ticket, fields, batch);
+      if (code !== undefined) await codes?.spend(code, fields);
+      expectOneSerial(options, judged);
       await prepared.claim?.().catch(explain);
     },
   };
+}
+
+/** Keeps a coordinator from having one request signed in two periods. @throws SwarmkeepError `clock-skew` */
+function expectOneSerial(options: SmallDeviceOptions, judged: JudgedAgentRequest): void {
+  const { index, serial, key, notBefore } = judged.order.fields;
+  const recorded = options.issued.certificates.ofDevice(index).map(certificateOf);
+  const same = recorded.filter((one) => one.notBefore === notBefore && one.key === fingerprintOf(key));
+  if (same.every((one) => one.serial === bytesToHex(serial)) || isClaimed(options, judged)) return;
+  throw refused(
+    "clock-skew",
+    `device ${index} has another certificate that begins at ${when(notBefore)}`,
+    "Ask again with a later start time.",
+  );
 }
 
 function isClaimed({ issued }: SmallDeviceOptions, { serial, order: { message, x509 } }: JudgedAgentRequest): boolean {

@@ -16,6 +16,7 @@ import { GatherError } from "../../../committee/core/gather.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import type { CalledRoute, FrostSigning } from "../../../committee/node/published.js";
 import { encodeCertificate } from "../../core/certificate.js";
+import { expectDevice } from "../../core/issuance-rules.js";
 import { CA_PATH } from "../../core/paths.js";
 import { decodeRequest } from "../../core/request.js";
 import {
@@ -27,8 +28,9 @@ import {
 import { signedBySwarm } from "../../core/x509/x509-authority.js";
 import { expectAble } from "../compat/abilities.js";
 import { unlessRefused } from "../record/requesters.js";
-import { type JudgedAgentRequest, noteRefusal } from "./agent-requests.js";
+import { type JudgedAgentRequest, judgingState, noteRefusal } from "./agent-requests.js";
 import { isRefusal, isUntimely, refusalsIn, reliableError } from "./collecting.js";
+import { withPatience } from "./impatient-peers.js";
 import { SIGNING_MILLISECONDS, collectForms } from "./relaying.js";
 import {
   type SmallDeviceOptions,
@@ -48,6 +50,10 @@ type Certificates = Pick<FinishedAnswer, "compact" | "x509">;
  * renews with a third left, which leaves time for the next serial.
  */
 const PATIENCE = 1 / 12;
+/** The limit of that time, so that a join is not held up until its token has expired. */
+const PATIENCE_SECONDS = 2 * 3_600;
+/** How long one member can hold up a request. It leaves time to try a repeat within `SIGNING_MILLISECONDS`. */
+const SIGNER_MILLISECONDS = 4_000;
 /** Limit for the devices with such a conflict. */
 const CONFLICTS = 16_384;
 
@@ -68,7 +74,7 @@ export function smallDeviceRoute(options: SmallDeviceOptions): CalledRoute {
     method: "POST",
     path: CA_PATH.certificate,
     async handle({ body, signal, countFor }) {
-      const signing = options.members();
+      const signing = withPatience(options.members(), SIGNER_MILLISECONDS);
       const channel = smallDeviceChannel(signing.signer.tlsKey);
       try {
         const request = await judgeSmallDevice(options, body, channel);
@@ -78,6 +84,7 @@ export function smallDeviceRoute(options: SmallDeviceOptions): CalledRoute {
         expectToken(devices.take(`queue ${index}`), `for device ${index}`);
         const collection = { options, signing, body, request, conflicts };
         const forms = await queue.run({ index, isRepeat, signal }, () => coordinate(collection));
+        conflicts.delete(index);
         if (!isRepeat) countFor?.(`device ${index}`);
         failpoint("issuing.before-answer");
         const { issuer, rootSequence = null } = request.settings;
@@ -139,10 +146,15 @@ async function newOrEarlier(collection: Collection, signal: AbortSignal): Promis
 }
 
 /** Notes a conflict about the request's serial, and returns whether this member's patience with it is over. */
-function hasLasted({ options, request, conflicts }: Collection): boolean {
-  const { index, notBefore, expires, serial: bytes } = request.fresh.order.fields;
+function hasLasted({ options, body, request, conflicts }: Collection): boolean {
+  const { index, serial: bytes } = request.fresh.order.fields;
+  // Skipping the last serial of the quota would gain nothing, and the conflict may be a lie.
+  if (request.fresh.serial.k + 1 >= expectDevice(judgingState(options).ledger, index).policy.quota) return false;
+  // The requested lifetime counts, since a grant can shorten the certificate to minutes.
+  const { notBefore, expires } = decodeRequest(body).request;
+  const patience = Math.min(PATIENCE * (expires - notBefore), PATIENCE_SECONDS);
   const [serial, now, known] = [bytesToHex(bytes), options.nowSeconds(), conflicts.get(index)];
-  if (known?.serial === serial) return now - known.since >= PATIENCE * (expires - notBefore);
+  if (known?.serial === serial) return now - known.since >= patience;
   conflicts.set(index, { serial, since: now });
   return false;
 }

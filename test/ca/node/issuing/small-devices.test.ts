@@ -31,10 +31,11 @@ import {
 import { decodeDeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { ALL_DEVICES } from "../../../../src/ca/node/record/entry-table.js";
 import { refusalOf } from "../../../../src/ca/record/entries.js";
-import { detailsIn } from "../../../../src/ca/record/notes.js";
+import { detailsIn, forwardersIn } from "../../../../src/ca/record/notes.js";
 import { PATH, decodePartialAnswer, encodePartialAnswer } from "../../../../src/committee/core/api.js";
 import { decodeFrostCommitRequest, encodeFrostCommitRequest } from "../../../../src/committee/core/member-messages.js";
 import { encodeCodeUse } from "../../../../src/est/core/code-use.js";
+import { EXTREME, encodeSignedUse } from "../../../../src/est/core/signed-use.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { codeOf, errorOf } from "../../../errors.js";
 import { BASE, FLEET, SCOPE, context, plainRequest, registrar } from "../../../est/node/est-world.js";
@@ -326,6 +327,71 @@ describe("members that serve a small device", () => {
       expect((await device.obtain([1, 2, 3])).k).to.equal(1);
     });
 
+    const STALLS = {
+      "never answers": () => new Promise<never>(() => undefined),
+      "asks for patience": () => Promise.reject(refused("statement-unknown", "a lie", "Wait.")),
+    };
+    for (const [name, stall] of Object.entries(STALLS)) {
+      it(`give up such a serial also if it ${name} as a signer`, async () => {
+        await signPartly(device, [1]);
+        await mesh.pass(120);
+        mesh.network = (call) => (call.to === LIAR ? stall() : call.answer());
+        await Promise.all([1, 2].map((seat) => codeOf(device.ask(seat))));
+        await mesh.pass(2 * HOUR);
+        mesh.network = without(LIAR);
+        expect((await device.obtain([1, 2])).k).to.equal(1);
+      });
+    }
+
+    /** Returns the code of a refusal after the liar has claimed a conflict, while an honest member is cut off. */
+    function askBesieged(changes: Partial<EnrolRequest> = {}): Promise<unknown> {
+      mesh.network = (call) => (call.to === LIAR ? taken() : without(3)(call));
+      return codeOf(device.ask(1, changes)).finally(() => (mesh.network = (call) => call.answer()));
+    }
+
+    it("never call the last serial of the quota spent for its forged refusals", async () => {
+      device.counter = { period: period(), k: 3 };
+      await askBesieged();
+      await mesh.pass(3 * HOUR);
+      expect(await askBesieged()).to.equal("too-few-validators");
+      expect((await device.obtain()).k).to.equal(3);
+    });
+
+    it("forget a conflict once the certificate is signed", async () => {
+      await askBesieged();
+      await device.ask(1);
+      await mesh.pass(3 * HOUR);
+      expect(await askBesieged()).to.equal("too-few-validators");
+    });
+
+    it("wait no longer than two hours, and no shorter because a grant ends the certificate", async () => {
+      grant(mesh.world, ["O=meters"], mesh.world.now + 3 * HOUR);
+      await setProfile(readProfile({ ...PROFILES.client, subject: [{ attribute: "O", value: "meters" }] }));
+      const codes: unknown[] = [];
+      for (const seconds of [0, HOUR, HOUR]) {
+        await mesh.pass(seconds);
+        codes.push(await askBesieged({ expires: mesh.world.now + 90 * DAY }));
+      }
+      expect(codes).to.deep.equal(["too-few-validators", "too-few-validators", "serial-spent"]);
+    });
+
+    it("record it as the forwarder of a certificate that it let only one member sign", async () => {
+      await signPartly(device, [1]);
+      const { certificates } = mesh.at(1).issued;
+      const forwarders = certificates.ofDevice(BASE).flatMap(forwardersIn(certificates.page(ALL_DEVICES, 0).entries));
+      expect(forwarders.map((one) => one?.seat)).to.deep.equal([LIAR]);
+    });
+
+    it("sign one request in only one of two open periods", async () => {
+      await mesh.pass(DAY - HOUR);
+      const request = await device.request(LIAR);
+      const { finalised } = mesh.world.signingStatus;
+      Object.assign(mesh.world.signingStatus, { finalised: { ...finalised, timestamp: mesh.world.now - 1 } });
+      expect((await device.send(LIAR, request)).period).to.equal(period() - 1);
+      await mesh.pass(1);
+      expect(await codeOf(device.send(LIAR, request))).to.equal("clock-skew");
+    });
+
     it("sign nothing else for a request that it forwards", async () => {
       let forwarded!: ReturnType<typeof decodeFrostCommitRequest>;
       mesh.network = ({ body }) => ((forwarded = decodeFrostCommitRequest(body)), away());
@@ -393,21 +459,31 @@ describe("members that serve a small device", () => {
     let codes: Uint8Array;
     let stolen: SmallDevice;
 
-    beforeEach(async () => {
+    beforeEach(async function () {
       [device, stolen] = [new SmallDevice(mesh, own, CODE), new SmallDevice(mesh, thief, CODE)];
-      const keyHash = firstBootKeyHash(mesh.world.now + 7 * DAY, codeKey.key);
+      await giveCode(this.currentTest?.title.includes("unsigned uses") !== true);
+    });
+
+    async function giveCode(isSigned: boolean): Promise<void> {
+      const keyHash = firstBootKeyHash(mesh.world.now + 7 * DAY, codeKey.key, isSigned);
       const list = [{ index: BASE, codeHash: hashOfCode(ticket), keyHash, deviceClass: 0, scope: SCOPE }];
       const expiry = mesh.world.now + MAXIMUM_CODE_LIFETIME - 60;
       const values = { fleetId: FLEET, expiry, codesHash: hashOfCodeList(list, undefined) };
       const signature = signedBy(registrar, statementDigest(context.separators.fleets, "EnrolmentCodes", values));
       codes = encodeEnrolmentCodes({ ...values, codes: list, signature });
       for (const { est } of mesh.members) await est.codes.take(codes);
-    });
+    }
 
     /** Publishes the record of a use that outranks every true one, as any member can that has seen the ticket. */
     async function forgeUse(request: Uint8Array, term = 0): Promise<void> {
       const use = encodeCodeUse({ index: BASE, characters: ticket, request, term, time: 0 });
-      for (const { uses } of mesh.members) await uses.merge([use], mesh.world.now);
+      for (const { uses } of mesh.members) await uses["code-uses"].merge([use], mesh.world.now);
+    }
+
+    /** Publishes a request as the signed use of the code. */
+    async function publishUse(request: Uint8Array): Promise<void> {
+      const records = Object.values(EXTREME).map((extreme) => encodeSignedUse({ extreme, request }));
+      for (const { uses } of mesh.members) await uses["signed-uses"].merge(records, mesh.world.now);
     }
 
     it("certify no other key for those who have read the request, on this route or by EST", async () => {
@@ -436,6 +512,10 @@ describe("members that serve a small device", () => {
 
     it("keep the code for the device although a member forges its use", async () => {
       await forgeUse(hashOfKey(thief.key));
+      const { enrolment } = decodeRequest(await device.request(1)).request as EnrolRequest;
+      await publishUse(await stolen.request(1, {}, thief));
+      await publishUse(await stolen.request(1, { enrolment: { ...enrolment, key: thief.key } }, thief));
+      Object.assign(mesh.world.coverage, { recordGaps: [[0, mesh.world.now]] });
       expect((await device.obtain()).k).to.equal(0);
     });
 
@@ -457,29 +537,25 @@ describe("members that serve a small device", () => {
       expect(x509, "the X.509 form under keys that the root has not certified").to.equal(null);
     });
 
-    it("refuse a thief of the used code after a handover, although a member has signed and forged for it", async () => {
+    for (const kind of ["signed uses", "unsigned uses"]) {
+      it(`refuse a thief of the used code if only one signer reports at a handover, with ${kind}`, async () => {
+        await device.ask(LIAR);
+        await mesh.pass(HOUR);
+        await mesh.replaceMembers([codes], [2, LIAR]);
+        expect(await codeOf(stolen.obtain())).to.equal("code-used");
+      });
+    }
+
+    it("refuse a thief of the used code although a member publishes the thief's request as its use", async () => {
       await device.ask(1);
       await mesh.pass(DAY);
-      // Seat 4 has not signed for the device. With the entry that the liar adds, more than f report the thief's key.
-      const { issued } = mesh.at(1);
-      const entry = { way: "own", serial: new Uint8Array(16), key: thief.key, notBefore: mesh.world.now } as const;
-      for (const store of [issued, mesh.at(4).issued])
-        await store.claim({ index: BASE, period: period(), k: 3 }, Uint8Array.of(1), 0, { ...entry, expires: 2 ** 32 });
       await mesh.replaceMembers([codes]);
-      await forgeUse(hashOfKey(thief.key));
-      expect(await codeOf(stolen.obtain())).to.equal("code-used");
-      expect((await device.obtain()).k).to.equal(0);
-    });
-
-    it("rely on the record of certificates only where it is complete", async () => {
-      await forgeUse(hashOfKey(thief.key));
-      mesh.world.coverage.recordReaches = 0;
-      expect(await codeOf(stolen.obtain())).to.equal("counters-pending");
-      Object.assign(mesh.world.coverage, { recordReaches: Infinity, recordGaps: [[0, mesh.world.now]] });
-      expect(await codeOf(stolen.obtain())).to.equal("code-used");
-      mesh.world.coverage.recordGaps = [];
-      for (const { issued } of mesh.members) await issued.remember({ lostAt: mesh.world.now });
-      expect(await codeOf(stolen.obtain())).to.equal("code-used");
+      // Some of these keys have a lower hash than the device's, and some a higher one.
+      for (const name of ["a", "b", "c", "d", "e", "f"]) {
+        const other = new SmallDevice(mesh, p256Holder(name), CODE);
+        await publishUse(await other.request(1));
+        expect(await codeOf(other.ask(1)), name).to.equal("code-used");
+      }
     });
 
     it("move a device with a new key past the serials of its former key", async () => {

@@ -23,7 +23,6 @@ import { confirmedCertificates, confirmedClaims, countsOf } from "../../../../sr
 import { memberRoutes } from "../../../../src/committee/node/member-routes.js";
 import type { Caller, CalledRoute, FrostSigning } from "../../../../src/committee/node/published.js";
 import { Signer } from "../../../../src/committee/node/signing/signer.js";
-import type { CodeUse } from "../../../../src/est/core/code-use.js";
 import { EstService } from "../../../../src/est/node/service.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { sharedKeys } from "../../../custody/core/shared-key-fixture.js";
@@ -38,6 +37,8 @@ export const keys = sharedKeys(4, "est world");
 /** An hour after the beginning of a period. */
 const START = NOW - (NOW % DAY) + DAY + 3_600;
 
+const accountOf = (seat: number): string => `0x${String(seat).repeat(40)}`;
+
 /** A request between members. */
 export interface Call {
   readonly from: number;
@@ -48,12 +49,16 @@ export interface Call {
   answer(): Promise<Uint8Array>;
 }
 
+const USE_KINDS = ["code-uses", "signed-uses"] as const;
+type UseKind = (typeof USE_KINDS)[number];
+type PublishedUse = readonly [UseKind, Uint8Array];
+
 export interface Member {
   readonly issued: IssuedStore;
   readonly est: EstService;
-  readonly uses: TableStore<CodeUse>;
+  readonly uses: Readonly<Record<UseKind, TableStore<unknown>>>;
   /** The uses of codes that it has recorded itself. */
-  readonly published: readonly Uint8Array[];
+  readonly published: readonly PublishedUse[];
   readonly signing: FrostSigning;
   /** Calls a route. Errors are encoded and decoded as in HTTP. */
   call(path: string, body: Uint8Array, caller?: Caller): Promise<Uint8Array>;
@@ -67,7 +72,7 @@ export class SmallMesh {
   readonly counted: string[] = [];
   members: Member[] = [];
   network = (call: Call): Promise<Uint8Array> => call.answer();
-  readonly #uses: Uint8Array[] = [];
+  readonly #uses: PublishedUse[] = [];
   #term = 0;
 
   private constructor(world: EstWorld) {
@@ -82,7 +87,7 @@ export class SmallMesh {
     Object.assign(projection.genesis?.parameters ?? {}, { certificatePeriodSeconds: BigInt(DAY) });
     const policy = { maximumLifetime: BigInt(DAY), quota: 4n, joinMethods: BigInt(JOIN_METHOD.identityKey) };
     Object.assign(projection.fleets.get(1n)?.policy ?? {}, policy);
-    Object.assign(committee, { blsKey: keys.bls, accounts: new Map(SEATS.map((seat) => [seat, `account ${seat}`])) });
+    Object.assign(committee, { blsKey: keys.bls, accounts: new Map(SEATS.map((seat) => [seat, accountOf(seat)])) });
     await mesh.pass(START - NOW);
     await mesh.replaceMembers();
     return mesh;
@@ -119,7 +124,7 @@ export class SmallMesh {
       await member.issued.inherit(confirmedClaims(claims, { n: 4, f: 1 }));
       await member.issued.certificates.takeOver(confirmedCertificates(counts, 1), (one) => (counts.get(one) ?? 0) >= 3);
       for (const message of codes) await member.est.codes.take(message);
-      await member.uses.merge(this.#uses, this.world.now);
+      for (const [kind, use] of this.#uses) await member.uses[kind].merge([use], this.world.now);
     }
   }
 
@@ -138,7 +143,7 @@ export class SmallMesh {
       assertCanSign: () => undefined,
     });
     const { committee, projection } = world.signingStatus.inOffice();
-    const stores: TableStore<CodeUse>[] = [];
+    const stores: TableStore<unknown>[] = [];
     const issuing = {
       ...world.issuing,
       signingStatus: { committee, projection, inOffice: () => ({ ...world.signingStatus.inOffice(), signer }) },
@@ -168,7 +173,7 @@ export class SmallMesh {
         roots: { signed: hints },
       } as never,
     );
-    const itself: Caller = { kind: "validator", account: `account ${seat}`, tlsKey: signer.tlsKey, by: "certificate" };
+    const itself: Caller = { kind: "validator", account: accountOf(seat), tlsKey: signer.tlsKey, by: "certificate" };
     const post = (to: number, path: string, body: Uint8Array = new Uint8Array()): Promise<Uint8Array> =>
       this.network({ from: seat, to, path, body, answer: () => this.at(to).call(path, body, itself) });
     const signing: FrostSigning = {
@@ -185,9 +190,12 @@ export class SmallMesh {
       signedRoute(issued),
       abilitiesRoute,
     ];
-    const uses = stores.find(({ kind }) => kind.name === "code-uses") as TableStore<CodeUse>;
-    const [published, put] = [[] as Uint8Array[], uses.put.bind(uses)];
-    uses.put = (records) => (published.push(...records), put(records));
+    const published: PublishedUse[] = [];
+    const uses = Object.fromEntries(stores.map((store) => [store.kind.name, store])) as Member["uses"];
+    for (const kind of USE_KINDS) {
+      const put = uses[kind].put.bind(uses[kind]);
+      uses[kind].put = (records) => (published.push(...records.map((one) => [kind, one] as const)), put(records));
+    }
     const countFor = (name: string): void => void this.counted.push(name);
     return {
       issued,
