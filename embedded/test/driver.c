@@ -297,6 +297,11 @@ static sk_status spent(void) {
                                                                                                   : SK_BAD_SIGNATURE;
 }
 
+static sk_status order(void) {
+  const sk_device holder = {.port = &port, .trust = trust, .state.cross = bytes()};
+  return sk_is_earlier_cross(&holder, bytes()) ? SK_ROOT_OLD : SK_OK;
+}
+
 /* ---- The public interface ---- */
 
 static sk_status forget(void) {
@@ -475,6 +480,7 @@ static const struct {
     {"notes", notes},       {"costs", take_costs},    {"starve", starve},
     {"assume", assume},     {"meet", meet},           {"present", present},
     {"sign", sign_message}, {"get-proof", get_proof}, {"take", take_proof},
+    {"order", order},
 };
 
 static uint8_t digit(char c) { return (uint8_t)(c <= '9' ? c - '0' : c - 'a' + 10); }

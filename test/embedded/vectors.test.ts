@@ -8,6 +8,7 @@ import {
   BUNDLES,
   type BundleCase,
   CRLS,
+  CROSS_ORDER,
   type IssuanceCase,
   JOINS,
   PROOFS,
@@ -136,6 +137,12 @@ describe("the C library's verification", () => {
       expectResults(SPENT_SERIALS, async ({ bundle, seat, request, period, signature }) => {
         await trust(bundle);
         return (await call("spent", seat, request, period, signature)).code;
+      }));
+
+    it("has the results of the order of cross-certificates", () =>
+      expectResults(CROSS_ORDER, async (one) => {
+        await trust(one.bundle, one);
+        return (await call("order", one.stored, one.offered)).code;
       }));
 
     it("has the results of the proofs", () =>

@@ -35,6 +35,7 @@ import {
   requestedCertificate,
   signRequest,
 } from "../../../src/ca/core/request.js";
+import { encodeRenewalAnswer, relayBinding } from "../../../src/ca/core/relayed-renewal.js";
 import { signDeviceRevocation } from "../../../src/ca/core/revocation-request.js";
 import {
   type MeshFacts,
@@ -412,6 +413,9 @@ async function enrolmentExample(): Promise<Example> {
 async function renewalExample(): Promise<Example> {
   const digest = coseStatementDigest(edIssued.toSign);
   const session = (seat: number): Uint8Array => seed(`session ${seat}`).slice(0, 16);
+  const coordinatorPin = sha256(spkiOf((members[0] as (typeof members)[number]).tlsSecret));
+  const settings = { issuer: "ed25519", names: [], rootSequence: undefined } as const;
+  const channelBinding = relayBinding(coordinatorPin, settings);
   return {
     newSecret,
     certifiedKeyProofInput: certifiedKeyProof(meshId, index, newKey),
@@ -427,6 +431,13 @@ async function renewalExample(): Promise<Example> {
       encodeShareAnswer({ seat, share, evidence: evidence(seat, frostDigest(digest, edSigning.commitments), share) }),
     ),
     certificate: edCertificate,
+    relayed: {
+      coordinatorPin,
+      issuer: settings.issuer,
+      binding: channelBinding,
+      request: await signRequest({ ...renewRequest, channelBinding }, { key: device, sign: signByDevice }, externalAad),
+      answer: encodeRenewalAnswer({ epoch: 1, partials: [], signatures: [edSigning.signature] }),
+    },
   };
 }
 

@@ -109,6 +109,11 @@ export interface SpentCase extends RequestCase {
   readonly signature: Uint8Array;
 }
 
+export interface OrderCase extends BundleCase {
+  readonly stored: Uint8Array;
+  readonly offered: Uint8Array;
+}
+
 interface HeadCase extends BundleCase {
   readonly now: number;
   readonly number: number;
@@ -211,6 +216,7 @@ export const TOKENS = casesOf<TokenCase>("tokens");
 export const JOINS = casesOf<IssuanceCase>("joins");
 export const RENEWALS = casesOf<IssuanceCase>("renewals");
 export const SPENT_SERIALS = casesOf<SpentCase>("spentSerials");
+export const CROSS_ORDER = casesOf<OrderCase>("crossOrder");
 export const PROOFS = casesOf<ProofCase>("proofs");
 export const CRLS = casesOf<CrlCase>("crls");
 export const UPDATES = sequencesOf<UpdateStep>("updates");

@@ -1,5 +1,6 @@
 /** The published vectors of verifiers and small devices (docs/protocol/vectors.md). */
 import { bundles } from "./bundles.js";
+import { crossOrder } from "./cross-order.js";
 import { formatVectors } from "./format.js";
 import { memories } from "./memories.js";
 import { messages } from "./messages.js";
@@ -32,6 +33,7 @@ export function vectorsText(): string {
     joins,
     renewals,
     spentSerials,
+    crossOrder,
     proofs,
     crls,
   });
