@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 
+import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
 import { COSE_ALG, JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { proofOfCode } from "../../../src/ca/client/provisioning/code-proof.js";
@@ -96,6 +97,16 @@ describe("first-boot codes in a tightened fleet", () => {
   it("enrols an agent that proves its batch, and keeps the code of an earlier agent until its update", async () => {
     expect(await byAgent(UNLISTED, new Uint8Array())).to.deep.equal(["not-first-boot", "not-first-boot"]);
     expect(await byAgent(UNLISTED)).to.deep.equal(["done", "done"]);
+  });
+
+  it("passes one signer's use of an agent's code on to new members, which take it for that key only", async () => {
+    await byAgent(UNLISTED);
+    await mesh.rotate([5, 6, 7, 8]);
+    const { ticket } = proofOfCode(meshId, `code ${UNLISTED}`);
+    for (const { firstBoot } of services()) {
+      const open = (key: DeviceKey) => codeOf(firstBoot.expectOpen(ticket, { index: UNLISTED, key }, proof));
+      expect([await open(holder.key), await open(NO_KEY)]).to.deep.equal(["done", "code-used"]);
+    }
   });
 
   it("refuses the registrar's code for any key for a device whose key the manifest lists", async () => {
