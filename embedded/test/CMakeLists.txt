@@ -16,6 +16,14 @@ if(NOT CMAKE_CROSSCOMPILING)
   target_link_options(swarmkeep-driver PRIVATE ${sanitizers})
 endif()
 
+add_executable(swarmkeep-smallest-driver EXCLUDE_FROM_ALL ${driver} ${library})
+swarmkeep_strict(swarmkeep-smallest-driver)
+target_include_directories(swarmkeep-smallest-driver PRIVATE ../src)
+target_link_libraries(swarmkeep-smallest-driver PRIVATE swarmkeep_linux)
+target_compile_options(swarmkeep-smallest-driver PRIVATE -O0)
+target_compile_definitions(swarmkeep-smallest-driver PRIVATE SK_WITH_CODES=0 SK_WITH_X509=0 SK_WITH_LISTS=0)
+set_target_properties(swarmkeep-smallest-driver PROPERTIES EXPORT_COMPILE_COMMANDS OFF)
+
 # libFuzzer needs Clang, whichever compiler builds the rest. This library only states the flags, also for clang-tidy.
 file(GLOB targets CONFIGURE_DEPENDS fuzz/*.c)
 add_library(fuzz-targets OBJECT EXCLUDE_FROM_ALL ${targets})

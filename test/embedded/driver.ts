@@ -29,20 +29,20 @@ function hexOf(argument: Argument): string {
 }
 
 /** Returns the command that runs the driver. The one for MIPS has no sanitizers. */
-function driverCommand(): [string, ...string[]] {
-  if (!IS_EMULATED) return [builtTarget("swarmkeep-driver", "test/swarmkeep-driver")];
-  return ["qemu-mips-static", staticProgram("mips", "test/swarmkeep-driver")];
+function driverCommand(target: string): [string, ...string[]] {
+  if (!IS_EMULATED) return [builtTarget(target, `test/${target}`)];
+  return ["qemu-mips-static", staticProgram("mips", `test/${target}`)];
 }
 
 /** Defines tests that share one process of the driver. A report of a sanitizer fails the call that has caused it. */
-export function withDriver(define: (call: Driver) => void): void {
+export function withDriver(define: (call: Driver) => void, target = "swarmkeep-driver"): void {
   withTool("cmake", "the C library", () => {
     let child: ChildProcessByStdio<Writable, Readable, null> | undefined;
     let lines: AsyncIterator<string, undefined>;
 
     before(function () {
       this.timeout(1_200_000);
-      const [program, ...words] = driverCommand();
+      const [program, ...words] = driverCommand(target);
       child = spawn(program, words, { stdio: ["pipe", "pipe", "inherit"] });
       child.stdin.on("error", () => undefined);
       lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();

@@ -159,7 +159,8 @@ export class SimulatedMesh {
     const leaf = this.#signed(deviceCertificateToSign({ ...fields, key: keyOf(device) }, [], this.#issuer()));
     const signer = request.algorithm === COSE_ALG.bls ? this.keys.bls : this.keys.ed25519;
     const compact = certificate({ ...fields, device, signer });
-    return encodeCbor([period, k, compact, leaf, generation, this.issuer, null]);
+    const x509 = request.x509Names === undefined ? null : leaf;
+    return encodeCbor([period, k, compact, x509, generation, this.issuer, null]);
   }
 
   #issuer() {
