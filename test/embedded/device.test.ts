@@ -334,12 +334,13 @@ describe("a device of the C library", () => {
     }
 
     it("replaces a padded bundle that leaves no room for its certificates", async () => {
-      const earlier = Array.from({ length: 9 }, (_, generation) => cross(ROOT, { ...FIRST, generation }));
+      const earlier = Array.from({ length: 8 }, (_, generation) => cross(ROOT, { ...FIRST, generation }));
       const keys = { ...FIRST, generation: earlier.length };
       Object.assign(mesh, { keys, cross: cross(ROOT, keys) });
       mesh.bundle = bundle({ crosses: [...earlier.slice(1), mesh.cross], list: committee(keys) });
       await join(tokenWith({ generation: keys.generation }));
       expect(await mesh.run()).to.equal("no-room");
+      expect(results(CERTIFICATE)).to.include("no-room");
       mesh.bundle = bundle({ crosses: [mesh.cross], list: committeeAt(keys, mesh.now) });
       expect(await mesh.run(60)).to.equal("ok");
       expect((await identity()).above).to.deep.equal([mesh.cross]);
