@@ -220,9 +220,8 @@ struct sk_device {
   sk_writer buffer; /* the rest of the work area, for a token or a request; always copied, so it stays empty */
 };
 
-static inline bool sk_wants_neighbours(const sk_device *device) {
-  return SK_WITH_NEIGHBOURS && device->options.wants_neighbours;
-}
+/* A macro, so that an unoptimised build also refers to no function that is switched off. */
+#define sk_wants_neighbours(device) (SK_WITH_NEIGHBOURS && (device)->options.wants_neighbours)
 
 /* ---- clock.c ---- */
 

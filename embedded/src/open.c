@@ -27,7 +27,7 @@ static sk_status check_key(const sk_device *device, sk_key key, sk_bytes listed_
 
 sk_status sk_open(sk_device **opened, const sk_port *port, const sk_options *options, void *work, size_t work_size) {
   *opened = NULL;
-  if (options->wants_list && !SK_WITH_LISTS) return SK_BAD_CALL;
+  if ((options->wants_list && !SK_WITH_LISTS) || (options->wants_neighbours && !SK_WITH_NEIGHBOURS)) return SK_BAD_CALL;
   if (!is_complete(port) || (uintptr_t)work % offsetof(alignment, number) != 0) return SK_BAD_CALL;
   if (work_size < sizeof(sk_device) + SMALLEST_BUFFER) return SK_NO_ROOM;
   sk_device *device = memset(work, 0, sizeof *device);

@@ -490,18 +490,24 @@ describe("a device of the C library", () => {
       expect(await costs()).to.deep.equal({ bls: 0, p256: 0, ed25519: 2 + heads, sign: 1, publicKey: 0 });
     });
 
-    it("fits slots of 8 kB on the day of a re-key after three replacements of the root", async () => {
-      await joined();
-      const named = (label: string) => root(p256Signer(label));
-      const [second, third, fourth] = [named("second root"), named("third root"), named("fourth root")];
-      const steps = [replacement(1, ROOT, second), replacement(2, second, third), replacement(3, third, fourth)];
-      const crosses = [cross(fourth, FIRST), cross(fourth, SECOND)];
-      rekey(crosses);
-      const successions = [succession(FIRST, SECOND, mesh.now)];
-      const roots = history(FIRST, steps, { formerCross: cross(third, FIRST) });
-      expect(await offer({ crosses, successions, history: roots })).to.equal("ok");
-      expect(await identity()).to.deep.include({ above: [mesh.cross], anchors: [mesh.authority, mesh.link] });
-    });
+    for (const [count, wantsNeighbours] of [
+      [3, false],
+      [2, true],
+    ] as const) {
+      it(`fits slots of 8 kB on the day of a re-key after ${count} replacements of the root, ${wantsNeighbours ? "with" : "without"} neighbours`, async () => {
+        await call("open", true, WORK_BYTES, wantsNeighbours);
+        await joined();
+        const nth = (number: number) => (number === 0 ? ROOT : root(p256Signer(`root ${number}`)));
+        const steps = Array.from({ length: count }, (_, i) => replacement(i + 1, nth(i), nth(i + 1)));
+        const crosses = [cross(nth(count), FIRST), cross(nth(count), SECOND)];
+        rekey(crosses);
+        const successions = [succession(FIRST, SECOND, mesh.now)];
+        const roots = history(FIRST, steps, { formerCross: cross(nth(count - 1), FIRST) });
+        mesh.bundle = bundle({ crosses, successions, history: roots, list: committeeAt(SECOND, mesh.now) });
+        expect(await mesh.run(3 * HOUR)).to.equal("ok");
+        expect(await identity()).to.deep.include({ above: [mesh.cross], anchors: [mesh.authority, mesh.link] });
+      });
+    }
 
     it("sends a company chain that the root has signed", async () => {
       const [own, top] = ["company CA", "company root"].map((label) => root(p256Signer(label)).certificate);
