@@ -156,18 +156,10 @@ static sk_status check_usages(const sk_leaf *leaf) {
 /* Checks 9 and 10. */
 static sk_status check_issuer(const sk_leaf *leaf) {
   sk_status status = SK_OK;
-  sk_reader key_id = open_extension(leaf, OID_AUTHORITY_KEY_ID, DER_SEQUENCE, &status);
-  sk_der_content(&key_id, DER_IMPLICIT);
-  sk_end(&key_id);
+  sk_require_key_id(sk_x509_extension(&leaf->x509, OID_AUTHORITY_KEY_ID).value, &status);
   const sk_extension points = sk_x509_extension(&leaf->x509, OID_CRL_POINTS);
-  if (points.oid.size > 0) {
-    const uint8_t nesting[] = {DER_SEQUENCE, DER_SEQUENCE, DER_EXPLICIT, DER_EXPLICIT, DER_IMPLICIT + 6};
-    sk_bytes address = points.value;
-    for (size_t i = 0; i < sizeof nesting; i++) address = sk_der_open(address, nesting[i], &status).rest;
-    sk_require(&key_id, sk_is_ascii(address, '!'));
-  }
-  sk_require(&key_id, sk_is_mesh_name(leaf->x509.issuer) && leaf->x509.serial.size <= 16);
-  return status;
+  if (points.oid.size > 0) sk_require_one_address(points.value, &status);
+  return sk_is_mesh_name(leaf->x509.issuer) && leaf->x509.serial.size <= 16 ? status : SK_MALFORMED;
 }
 
 sk_status sk_leaf_verify(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t now, sk_leaf *leaf) {

@@ -10,11 +10,11 @@ static void expect_ed25519(sk_reader *reader) {
 /* Returns the list's number. A delta list has a further extension, and so is malformed here. */
 static uint64_t read_extensions(sk_reader *tbs) {
   sk_reader list = sk_der_open(sk_der_content(tbs, DER_EXPLICIT), DER_SEQUENCE, tbs->status);
-  sk_extension_expect(&list, OID_AUTHORITY_KEY_ID, false);
+  sk_require_key_id(sk_extension_expect(&list, OID_AUTHORITY_KEY_ID, false), tbs->status);
   sk_reader value = {sk_extension_expect(&list, OID_CRL_NUMBER, false), tbs->status};
   const uint64_t number = sk_der_number(&value);
   sk_end(&value);
-  if (sk_more(&list)) sk_extension_expect(&list, OID_FRESHEST_CRL, false);
+  if (sk_more(&list)) sk_require_one_address(sk_extension_expect(&list, OID_FRESHEST_CRL, false), tbs->status);
   sk_end(&list);
   return number;
 }

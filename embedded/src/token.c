@@ -142,7 +142,8 @@ static bool is_serial_number(sk_bytes text) {
   size_t characters = 0;
   for (size_t i = 0; i < text.size; i++) {
     if (text.data[i] == '\r' || text.data[i] == '\n') return false;
-    characters += text.data[i] >> 6 != 2; /* not a later byte in UTF-8 */
+    /* As in UTF-16: a later byte of UTF-8 does not count, and a character of four bytes counts twice. */
+    if (text.data[i] >> 6 != 2) characters += text.data[i] >= 0xf0 ? 2U : 1U;
   }
   return characters <= SERIAL_LIMIT;
 }

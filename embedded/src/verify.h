@@ -136,6 +136,9 @@ sk_bytes sk_extension_expect(sk_reader *list, sk_bytes oid, bool is_critical);
 /* Requires that the subject's or the authority's key identifier comes next, and is that of the key. */
 void sk_expect_subject_key_id(const sk_port *port, sk_reader *list, sk_bytes key_info);
 void sk_expect_authority_key_id(const sk_port *port, sk_reader *list, sk_bytes ed25519_key);
+/* Require that an extension's value is an authority key identifier alone, or distribution points with one URI. */
+void sk_require_key_id(sk_bytes value, sk_status *status);
+void sk_require_one_address(sk_bytes value, sk_status *status);
 /* Returns the extension, whose `oid` is empty if the certificate lacks it. */
 sk_extension sk_x509_extension(const sk_x509 *certificate, sk_bytes oid);
 /* Checks a validity period, with the usual skew at its start. */

@@ -45,6 +45,17 @@ void sk_expect_authority_key_id(const sk_port *port, sk_reader *list, sk_bytes e
   expect_key_id(list, OID_AUTHORITY_KEY_ID, SK_TEXT("\x30\x16\x80\x14"), digest);
 }
 
+void sk_require_key_id(sk_bytes value, sk_status *status) {
+  sk_der_open(sk_der_open(value, DER_SEQUENCE, status).rest, DER_IMPLICIT, status);
+}
+
+void sk_require_one_address(sk_bytes value, sk_status *status) {
+  const uint8_t nesting[] = {DER_SEQUENCE, DER_SEQUENCE, DER_EXPLICIT, DER_EXPLICIT, DER_IMPLICIT + 6};
+  sk_reader address = {value, status};
+  for (size_t i = 0; i < sizeof nesting; i++) address = sk_der_open(address.rest, nesting[i], status);
+  sk_require(&address, sk_is_ascii(address.rest, '!'));
+}
+
 static bool find_extension(sk_bytes extensions, sk_bytes oid, sk_extension *found) {
   sk_status status = SK_OK;
   for (sk_reader list = {extensions, &status}; sk_more(&list);) {

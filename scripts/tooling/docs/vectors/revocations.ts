@@ -106,6 +106,7 @@ const ENTRIES: CrlEntry[] = [
 ];
 const ECDSA = signatureAlgorithm(KEY_TYPE.p256);
 const YEAR_2050 = Date.UTC(2050, 0) / 1000;
+const empty = (oid: string): Uint8Array => extension(derOid(oid), false, derSequence());
 const UNKNOWN = extension(derOid("1.2.3.4"), true, derSequence());
 
 export const crls: Section = {
@@ -140,6 +141,12 @@ export const crls: Section = {
       "malformed",
       "a further critical extension",
       listWith({ extensions: extensions(KEY_ID, NUMBER, UNKNOWN) }),
+    ),
+    expecting("malformed", "an empty key identifier", listWith({ extensions: extensions(empty("2.5.29.35"), NUMBER) })),
+    expecting(
+      "malformed",
+      "no address of its delta list",
+      listWith({ extensions: extensions(KEY_ID, NUMBER, empty("2.5.29.46")) }),
     ),
     expecting("malformed", "a signature of 65 bytes", listWith({}, altered(FIRST.ed25519, withByteAfter))),
     expecting("malformed", "a byte after it", { crl: withByteAfter(listWith().crl) }),
