@@ -4,7 +4,6 @@
 cmake_minimum_required(VERSION 3.18)
 project(swarmkeep VERSION 0.7.0 LANGUAGES C ASM)
 
-option(SWARMKEEP_SANITIZE "Compile our code with the address and undefined-behaviour sanitizers" OFF)
 option(SWARMKEEP_TESTS "Build the programs in test/" OFF)
 
 if(NOT CMAKE_BUILD_TYPE)
@@ -24,10 +23,6 @@ function(swarmkeep_strict target)
   set_target_properties(${target} PROPERTIES C_EXTENSIONS OFF)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wvla -Wformat=2
                                            -Wstrict-prototypes -Wmissing-prototypes -Werror)
-  if(SWARMKEEP_SANITIZE)
-    target_compile_options(${target} PRIVATE -g -fsanitize=address,undefined -fno-sanitize-recover=all)
-    target_link_options(${target} PUBLIC -fsanitize=address,undefined)
-  endif()
 endfunction()
 
 # Adds a library of all C files in a folder.

@@ -18,7 +18,7 @@
  * `npm run soak -- --floods`: floods of a consortium's ledger by a reader and by a voting node (test/chain/flood).
  * `npm run soak -- --registrar`: a generated client as a factory line, and schemathesis (test/e2e/registrar-api.soak.ts).
  * `npm run soak -- --districts`: the page "Districts" with two meshes and a gateway, in a container.
- * `npm run soak -- --small-device`: the scenario of swarmkeep-lite with the program for MIPS, under emulation.
+ * `npm run soak -- --small-device`: the vectors and the scenario of swarmkeep-lite on MIPS, under emulation.
  * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
  */
 import { spawnSync } from "node:child_process";
@@ -89,7 +89,7 @@ else if (rebuild) runTests("test/deploy/rebuild.soak.ts");
 else if (npm) runTests("test/package/advice.soak.ts");
 else if (registrar) registrarApi();
 else if (districts) runTests("test/deploy/districts.soak.ts");
-else if (smallDevice) runTests("test/e2e/small-device.test.ts", { SWARMKEEP_SOAK_LITE: "mips" });
+else if (smallDevice) onMips();
 else if (upgrade !== undefined) await upgrades(upgrade);
 else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.test.ts", "SYSTEM");
 else if (values.issuance !== undefined) model("issuance", "test/ca/node/model/model.test.ts", "ISSUANCE");
@@ -219,6 +219,11 @@ function rotations() {
     ...(values.load === undefined ? {} : { SWARMKEEP_SOAK_LOAD: values.load }),
     ...(values.seed === undefined ? {} : { SWARMKEEP_SOAK_SEED: values.seed }),
   });
+}
+
+function onMips() {
+  for (const file of ["embedded/vectors", "e2e/small-device"])
+    runTests(`test/${file}.test.ts`, { SWARMKEEP_SOAK_LITE: "mips" });
 }
 
 /** A failure sets the exit code, and later files still run. */

@@ -122,6 +122,7 @@ export async function seedsOfTargets(call: Driver): Promise<Record<string, Seeds
       inputs: [`HTTP/1.1 200 OK\r\n${HEADERS}Content-Length: 2\r\n\r\nok`, "HTTP/1.0 404\r\ncontent-length:0\r\n\r\n"],
     },
     "pem-key": { inputs: keys.map((key) => pem("PRIVATE KEY", key)) },
+    "pem-list": { inputs: [pem("X509 CRL", rekeyed.list())] },
     answers: { inputs: lives.map(({ answers }) => answers) },
     slot: { inputs: lives.flatMap(({ slots, answers }) => slots.flatMap((slot) => [slot, joined(slot, answers)])) },
   };

@@ -35,7 +35,7 @@ describe("the fuzz targets of the C library", function () {
         ?.join()
         .match(/(?<=`)sk_\w+(?=`)/g) ?? [];
     expect(parsers.length).to.be.above(8);
-    const all = [...parsers, "sk_open", "sk_answer", "http_parse_head", "key_from_pem"];
+    const all = [...parsers, "sk_open", "sk_answer", "http_parse_head", "key_from_pem", "pem_decode"];
     expect(all.filter((parser) => !CODE.includes(`${parser}(`))).to.deep.equal([]);
   });
 

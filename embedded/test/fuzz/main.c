@@ -64,7 +64,7 @@ static void read_setting(const char *path) {
 
 static void report(void) { fprintf(stderr, "accepted inputs: %lu\n", accepted); }
 
-int LLVMFuzzerInitialize(int *count, char ***words) { /* NOLINT(readability-non-const-parameter) */
+int LLVMFuzzerInitialize(int *count, char ***words) {
   (void)count;
   (void)words;
   const char *name = getenv("FUZZ_TARGET");

@@ -157,6 +157,14 @@ static bool pem_key(sk_bytes input) {
   return key_from_pem(&key, (const char *)fuzz_joined(input, SK_TEXT("\0")).data);
 }
 
+/* The agent decodes its kept list in place. */
+static bool pem_list(sk_bytes input) {
+  const sk_bytes text = fuzz_joined(input, SK_TEXT("\0"));
+  const sk_bytes list = pem_decode((const char *)text.data, "X509 CRL-----", (uint8_t *)text.data, input.size);
+  fuzz_touch(list);
+  return list.size > 0;
+}
+
 const fuzz_target parser_targets[] = {
     {"token-text", token_text},
     {"token-content", token_content},
@@ -174,5 +182,6 @@ const fuzz_target parser_targets[] = {
     {"headers", headers},
     {"http", http},
     {"pem-key", pem_key},
+    {"pem-list", pem_list},
     {NULL, NULL},
 };
