@@ -1,7 +1,12 @@
 /** The first inputs of each fuzz target in embedded/test/fuzz, from the vectors and from the simulated mesh. */
 import { p256 } from "@noble/curves/nist.js";
 
-import { BLS_CERTIFICATE, CERTIFICATE, P256_CERTIFICATE } from "../../scripts/tooling/docs/vectors/device-objects.js";
+import {
+  BLS_CERTIFICATE,
+  CERTIFICATE,
+  P256_CERTIFICATE,
+  proof,
+} from "../../scripts/tooling/docs/vectors/device-objects.js";
 import { DAY, FIRST, MESH, NOW, SECOND, p256Signer, seed } from "../../scripts/tooling/docs/vectors/keys.js";
 import { tokenWith } from "../../scripts/tooling/docs/vectors/tokens.js";
 import {
@@ -28,6 +33,8 @@ export interface Seeds {
   readonly inputs: readonly Part[];
   /** The trusted bundle, if not that of the first generation. */
   readonly bundle?: Uint8Array;
+  /** The state of a device that has joined. */
+  readonly slot?: Part | undefined;
 }
 
 const SECRET = seed("listed device");
@@ -49,8 +56,19 @@ const joined = (...parts: readonly Part[]): Buffer =>
       .slice(1),
   );
 
-export const settingWith = (trusted = BUNDLE_1): Buffer =>
-  joined(trusted, tokenWith(), p256.getPublicKey(SECRET, false));
+export const settingOf = ({ bundle: trusted = BUNDLE_1, slot = "" }: Seeds): Buffer =>
+  joined(trusted, tokenWith(), p256.getPublicKey(SECRET, false), slot);
+
+const meeting = (step: vectors.MemoryStep): Part[] =>
+  "message" in step ? ["m", step.audience, "", step.message] : ["p", step.audience, step.challenge, step.presentation];
+
+function meetings(): Buffer[] {
+  const alone = [...vectors.PRESENTATIONS, ...vectors.MESSAGES].map((step) => [step]);
+  const shown = [...alone, ...vectors.MEMORIES].map((steps) =>
+    joined(steps[0]?.now === null ? "" : "time", ...steps.flatMap(meeting)),
+  );
+  return [...shown, ...vectors.PROOFS.map((one) => joined("time", "r", "", toBytes(one.index, 8), one.proof))];
+}
 
 function companyChain(): Uint8Array {
   const path = ["company CA", "company root"].map((label) => root(p256Signer(label)).certificate);
@@ -77,15 +95,17 @@ async function recorded(
   };
   await call("forget");
   await call("key", 65, SECRET);
-  await call("open", true, 16_384);
+  await call("open", true, 16_384, true);
   await call("join", tokenWith());
-  await mesh.run(firstCode === undefined ? DAY / 4 : 0);
+  await mesh.run(mesh.company === undefined ? 0 : DAY);
   const slots = (await call("storage")).values.slice(1, 3).map((slot) => slot.subarray(0, -32));
   return { answers: joined(...parts), slots };
 }
 
 export async function seedsOfTargets(call: Driver): Promise<Record<string, Seeds>> {
   const mesh = () => new SimulatedMesh(call);
+  // Its heads precede those of the vectors, which would otherwise be too old.
+  const dated = Object.assign(mesh(), { proof: () => proof({ issued: NOW - 1_000 }) });
   const rekeyed = afterRekey(mesh());
   const lives = [
     await recorded(call, Object.assign(mesh(), { company: companyChain(), headers: "swarmkeep-company: 1\r\n" })),
@@ -123,6 +143,7 @@ export async function seedsOfTargets(call: Driver): Promise<Record<string, Seeds
     },
     "pem-key": { inputs: keys.map((key) => pem("PRIVATE KEY", key)) },
     "pem-list": { inputs: [pem("X509 CRL", rekeyed.list())] },
+    neighbours: { inputs: meetings(), slot: (await recorded(call, dated)).slots.toSorted((a, b) => a.compare(b))[1] },
     answers: { inputs: lives.map(({ answers }) => answers) },
     slot: { inputs: lives.flatMap(({ slots, answers }) => slots.flatMap((slot) => [slot, joined(slot, answers)])) },
   };

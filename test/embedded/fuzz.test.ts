@@ -12,7 +12,7 @@ import { IS_LONG_RUN } from "../long-run.js";
 import { run, withTool } from "../tools.js";
 import { BUILD, builtTarget } from "./build.js";
 import { withDriver } from "./driver.js";
-import { type Seeds, seedsOfTargets, settingWith } from "./fuzz-seeds.js";
+import { type Seeds, seedsOfTargets, settingOf } from "./fuzz-seeds.js";
 
 const SECONDS = Number(process.env["SWARMKEEP_FUZZ_SECONDS"] ?? (IS_LONG_RUN ? 20 : 0));
 const LONGEST_INPUT = 20_000;
@@ -35,7 +35,17 @@ describe("the fuzz targets of the C library", function () {
         ?.join()
         .match(/(?<=`)sk_\w+(?=`)/g) ?? [];
     expect(parsers.length).to.be.above(8);
-    const all = [...parsers, "sk_open", "sk_answer", "http_parse_head", "key_from_pem", "pem_decode"];
+    const all = [
+      ...parsers,
+      "sk_open",
+      "sk_verify_presentation",
+      "sk_verify_message",
+      "sk_take_proof",
+      "sk_answer",
+      "http_parse_head",
+      "key_from_pem",
+      "pem_decode",
+    ];
     expect(all.filter((parser) => !CODE.includes(`${parser}(`))).to.deep.equal([]);
   });
 
@@ -55,11 +65,11 @@ describe("the fuzz targets of the C library", function () {
 
       for (const name of NAMES) {
         it(`find no fault with the target ${name}, which accepts some of its inputs`, async () => {
-          const [{ inputs, bundle }, folder] = [seeds[name] as Seeds, join(BUILD, "fuzzing", name)];
+          const [own, folder] = [seeds[name] as Seeds, join(BUILD, "fuzzing", name)];
           rmSync(folder, { recursive: true, force: true });
           mkdirSync(join(folder, "inputs"), { recursive: true });
-          for (const [at, input] of inputs.entries()) write(join(folder, "inputs", `seed-${at}`), input);
-          write(join(folder, "setting"), settingWith(bundle));
+          for (const [at, input] of own.inputs.entries()) write(join(folder, "inputs", `seed-${at}`), input);
+          write(join(folder, "setting"), settingOf(own));
           const command = [`FUZZ_TARGET=${name}`, `FUZZ_SETTING=${folder}/setting`, program];
           const short = ["-seed=1", `-runs=${SLOW.includes(name) ? 200 : 2_000}`];
           const options = [

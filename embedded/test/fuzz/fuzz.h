@@ -17,6 +17,7 @@ typedef struct {
   sk_port port;
   sk_trust trust;
   sk_bytes token_text, public_key;
+  sk_bytes joined; /* a slot after the join, without its hash */
   sk_token token;
 } fuzz_setting;
 

@@ -1,6 +1,6 @@
 /*
- * Runs the target that FUZZ_TARGET names under libFuzzer, or lists all targets. FUZZ_SETTING names a file with three
- * parts: the trusted bundle, the device's token, and its public key.
+ * Runs the target that FUZZ_TARGET names under libFuzzer, or lists all targets. FUZZ_SETTING names a file with four
+ * parts: the trusted bundle, and the device's token, public key and slot.
  */
 #include <sanitizer/asan_interface.h>
 #include <stdio.h>
@@ -57,6 +57,7 @@ static void read_setting(const char *path) {
   setting.port = fuzz_port();
   setting.token_text = fuzz_part(&parts);
   setting.public_key = fuzz_part(&parts);
+  setting.joined = fuzz_part(&parts);
   lasting_blocks = block_count;
   FUZZ_CHECK(sk_token_decode(&setting.port, setting.token_text, &SK_WRITER(token), &setting.token) == SK_OK);
   FUZZ_CHECK(sk_bundle_verify(&setting.port, bundle, &setting.token.pins, 0, NULL, &setting.trust) == SK_OK);
