@@ -206,7 +206,7 @@ typedef struct {
  * The device lives in `work`, which has to be aligned as for a uint64_t. The port and the work area must outlive it.
  * Nothing needs to be closed. Once the device has a certificate, the port must have its key (SK_WRONG_KEY).
  */
-sk_status sk_open(sk_device **device, const sk_port *port, const sk_options *options, void *work, size_t work_size);
+sk_status sk_open(sk_device **opened, const sk_port *port, const sk_options *options, void *work, size_t work_size);
 
 /*
  * Stores a token and the handle of the device's key, which must already be durable. sk_next then enrols the device.

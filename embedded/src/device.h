@@ -81,7 +81,7 @@ sk_bytes sk_own_key(const sk_port *port, sk_key key, uint8_t out[SK_COSE_KEY_LIM
 /* Signs a request for the member with this pin. `request` points into the memory. */
 sk_status sk_request_encode(const sk_applicant *applicant, bool is_join, uint64_t not_before, sk_bytes tls_pin,
                             sk_writer memory, sk_bytes *request);
-sk_status sk_issued_verify(const sk_applicant *applicant, sk_bytes answer, uint64_t now, sk_issued *issued);
+sk_status sk_issued_verify(const sk_applicant *applicant, sk_bytes encoded, uint64_t now, sk_issued *issued);
 
 /* ---- hints.c: what nobody has signed ---- */
 

@@ -105,7 +105,9 @@ sk_status sk_token_decode_terms(sk_bytes encoded, sk_token *token) {
   token->period = sk_cbor_head(&terms, CBOR_UINT, 1, UINT32_MAX);
   token->address_count = (unsigned)sk_cbor_array(&terms, 0, ADDRESS_LIMIT);
   token->addresses = terms.rest;
-  for (unsigned i = 0; i < token->address_count; i++) sk_cbor_text(&terms, 1, SK_TOKEN_LIMIT);
+  for (unsigned i = 0; i < token->address_count; i++) {
+    sk_require(&terms, sk_is_utf8(sk_cbor_text(&terms, 1, SK_TOKEN_LIMIT), true));
+  }
   read_pins(&terms, &token->pins);
   return sk_end(&terms);
 }
@@ -145,7 +147,7 @@ static bool is_serial_number(sk_bytes text) {
     /* As in UTF-16: a later byte of UTF-8 does not count, and a character of four bytes counts twice. */
     if (text.data[i] >> 6 != 2) characters += text.data[i] >= 0xf0 ? 2U : 1U;
   }
-  return characters <= SERIAL_LIMIT;
+  return characters <= SERIAL_LIMIT && sk_is_utf8(text, true);
 }
 
 sk_status sk_token_decode(const sk_port *port, sk_bytes text, sk_writer *memory, sk_token *token) {

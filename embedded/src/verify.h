@@ -283,7 +283,7 @@ typedef struct {
 
 /* Finds the one token in a text, and decodes it into the writer's memory. */
 sk_status sk_token_decode(const sk_port *port, sk_bytes text, sk_writer *memory, sk_token *token);
-sk_status sk_token_decode_terms(sk_bytes terms, sk_token *token);
+sk_status sk_token_decode_terms(sk_bytes encoded, sk_token *token);
 sk_bytes sk_token_address(const sk_token *token, unsigned position);
 
 /* ---- certificate.c and leaf_names.c ---- */

@@ -38,7 +38,7 @@ static void print_text(const char *text) { print(SK_BYTES(text, text == NULL ? 0
 static void replace(sk_bytes *block, const sk_bytes *parts, size_t count, uint64_t limit) {
   size_t size = 0;
   for (size_t i = 0; i < count; i++) size += parts[i].size;
-  sk_writer copy = {malloc(size), size, 0, false};
+  sk_writer copy = {size > 0 ? malloc(size) : NULL, size, 0, false};
   for (size_t i = 0; i < count; i++) sk_put(&copy, parts[i]);
   free((void *)block->data);
   *block = SK_BYTES(copy.data, (size_t)sk_min(size, limit));

@@ -12,7 +12,7 @@ import { written } from "../../scripts/tooling/docs/vectors/tokens.js";
 import * as made from "../../scripts/tooling/docs/vectors/trust-objects.js";
 import { type MeshTrust, decodeCertificate, encodeX509Certificate, verifyBundle } from "../../src/api/verify.js";
 import { verifyDeviceCertificate } from "../../src/api/verify.js";
-import { type CborValue, decodeCbor, encodeCbor } from "../../src/base/encoding/cbor.js";
+import { type CborValue, encodeCbor } from "../../src/base/encoding/cbor.js";
 import { blstBls } from "../../src/base/runtime/blst.js";
 import { nativeSignatures } from "../../src/base/runtime/device-signatures.js";
 import { COSE_ALG, COSE_TYP } from "../../src/base/statements/cose.js";
@@ -49,8 +49,6 @@ const DELTA_ADDRESS = "-delta.crl0";
 
 /** The intended differences on such inputs. embedded/README.md lists all, under "Differences from swarmkeep/verify". */
 const BY_DESIGN: Readonly<Record<string, (node: Verdict, c: Verdict, input: Uint8Array) => boolean>> = {
-  token: (_, c, input) =>
-    c.code === "accepted" && /UTF-8/.test(verdictInNode(() => (decodeCbor(input, "token"), [])).message ?? ""),
   x509: (node, c) => c.code === "malformed" && /is a duplicate or not in ascending order/.test(node.message ?? ""),
   crl: (node, c, input) => {
     const isBefore1970 = c.code === "accepted" && Number(node.values[1]) < 60;
