@@ -1,0 +1,21 @@
+/*
+ * Compiles libsodium's Keccak with its rounds in a loop, for firmware. libsodium unrolls all 24, which takes 37 kB on a
+ * Cortex-M4. The linker drops that function. firmware.cmake compiles this file as one of libsodium's.
+ */
+#define crypto_core_keccak1600_permute_24 unrolled_keccak1600_permute_24
+#include "crypto_core/keccak1600/keccak1600.c" /* NOLINT(bugprone-suspicious-include) */
+#undef crypto_core_keccak1600_permute_24
+#include "crypto_core/keccak1600/ref/keccak1600_ref.c" /* NOLINT(bugprone-suspicious-include) */
+
+void crypto_core_keccak1600_permute_24(crypto_core_keccak1600_state *state) {
+  uint64_t lanes[25];
+  for (int i = 0; i < 25; i++) lanes[i] = LOAD64_LE(state->opaque + 8 * i);
+  for (int round = 0; round < 24; round++) {
+    KECCAK_DECLARE_STATE;
+    KECCAK_COPY_FROM_STATE(A, lanes);
+    KECCAK_PREPARE_THETA;
+    KECCAK_THETA_RHO_PI_CHI_IOTA(round, A, E);
+    KECCAK_COPY_TO_STATE(lanes, E);
+  }
+  for (int i = 0; i < 25; i++) STORE64_LE(state->opaque + 8 * i, lanes[i]);
+}
