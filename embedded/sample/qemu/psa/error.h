@@ -1,0 +1,1 @@
+/* mbed TLS expects this header from the platform, and defines its errors itself. */
