@@ -344,6 +344,21 @@ hours, a renewal every 14.8 hours, and the standing every four hours. With a lis
 answer. Restarts, re-keys and failed requests are not included.`,
   },
   {
+    title: "The library on a Cortex-M4",
+    operations: /^chip/,
+    text: `Emulated by QEMU, and never run on a real chip. GCC 12.2 compiles with \`-Os\` the parts of the
+[sample](../devices/microcontrollers.md): a listed key, X.509 and neighbours. PSA is that of mbed TLS 3.6.6, in software.
+
+Flash is an image with every public function of these parts and of the port, and what they need of blst,
+libsodium and the C library. RAM is the deepest stack of any call, found by painting and with PSA's frames, together with
+the work area of 6,144 bytes and the port's structure. The calls are those of a join, a renewal, a re-key and neighbours
+with either kind of certificate, against a simulated mesh of four. The application's buffers are not included.
+
+The emulator counts instructions, with PSA's but without the time of the flash and the network. A renewal lasts from the
+call that signs the request to the next action after its answer. The bundle that the chip then fetches is not included.
+The neighbour has a P-256 key and a certificate signed with Ed25519, under a head that the chip has verified before.`,
+  },
+  {
     title: "Five years of history",
     operations: /5Years/,
     text: `The history has blocks of 2 s, seven seats, a million devices, every head posted, and each day a rotation, a

@@ -6,6 +6,7 @@ import { anonymousCredentials } from "./offchain/anonymousCredentials.js";
 import { attestationCatchUpSeconds, attestationRecordBytes } from "./offchain/attestationLog.js";
 import { verdictFigures } from "./offchain/attestationVerdicts.js";
 import { certificateBytes } from "./offchain/certificateBytes.js";
+import { chip } from "./offchain/chip.js";
 import { chosenOverRandomCustodians } from "./offchain/chosenOverRandomCustodians.js";
 import { consortiumIdleKilobytesPerSecond } from "./offchain/consortiumIdleKilobytesPerSecond.js";
 import { crlBytesPerDevice, crlSeconds100k } from "./offchain/crl100k.js";
@@ -130,6 +131,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   validatorInstalledMegabytes,
   agentResidentMegabytes,
   ...liteAgent,
+  ...chip,
   ...defaultFleet,
   ...fleetTraffic,
   ...wireTraffic,
