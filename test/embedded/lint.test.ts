@@ -17,6 +17,7 @@ const FILES = filesIn(join(CHECKOUT, "embedded"))
 const PROJECTS: Readonly<Record<string, string>> = {
   embedded: "",
   "test/embedded/mbedtls": "",
+  "embedded/sample": "--target=arm-none-eabi -isystem /usr/include/newlib -Qunused-arguments",
 };
 
 /** The deep analysis takes several times as long. */
