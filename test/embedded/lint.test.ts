@@ -16,7 +16,6 @@ const FILES = filesIn(join(CHECKOUT, "embedded"))
 /** The projects of CMake, with the flags that Clang needs beyond theirs. A file is checked in the first that has it. */
 const PROJECTS: Readonly<Record<string, string>> = {
   embedded: "",
-  "test/embedded/mbedtls": "",
   "embedded/sample": "--target=arm-none-eabi -isystem /usr/include/newlib -Qunused-arguments",
 };
 
