@@ -10,6 +10,7 @@
  * `npm run soak -- --matrix 5 [--seed 7]`: that many plans of the matrix of features, in its long form (test/matrix).
  * `npm run soak -- --units`: the units of deploy/systemd in a container. `--npm`: the advice to install, with npm 10 and 12.
  * `npm run soak -- --packages`: builds the Debian packages, and installs them in a container (test/deploy/packages.soak.ts).
+ *   It then builds and runs the archives of swarmkeep-lite (test/deploy/lite-archives.soak.ts).
  * `npm run soak -- --rebuild`: builds the packages as another site would, and compares them with those in `packages`.
  * `npm run soak -- --production`: the page "Go to production" on eight Debian containers, with the packages in `packages`.
  * `npm run soak -- --operations upkeep`: the operators' guides on those containers (test/deploy/production). The others
@@ -84,7 +85,7 @@ else if (production) runTests("test/deploy/production.soak.ts");
 else if (operations !== undefined) operate(operations);
 else if (alerts !== undefined) watchAlerts(alerts);
 else if (floods) runTests("test/chain/flood/ledger.soak.ts");
-else if (packages) runTests("test/deploy/packages.soak.ts");
+else if (packages) for (const name of ["packages", "lite-archives"]) runTests(`test/deploy/${name}.soak.ts`);
 else if (rebuild) runTests("test/deploy/rebuild.soak.ts");
 else if (npm) runTests("test/package/advice.soak.ts");
 else if (registrar) registrarApi();

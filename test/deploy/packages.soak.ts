@@ -28,6 +28,7 @@ const FILES = {
   arm: `swarmkeep-agent_${packageVersion()}_arm64.deb`,
 };
 const RELEASES: readonly Release[] = [12, 13];
+const PARTS = ["server", "engines", "agent", "agent-arm64"];
 const FORMER = { server: "0.6.0/swarmkeep_0.6.0_amd64.deb", agent: "0.6.0/swarmkeep-agent_0.6.0_amd64.deb" };
 const SITE = "swarmkeep-validator swarmkeep-chain";
 const AGENT_BYTES = 6_000_000;
@@ -64,7 +65,7 @@ describe("the Debian packages, as built", function () {
     folder = await scratchFolder();
     chmodSync(folder, 0o755);
     const given = process.env["SWARMKEEP_PACKAGES"];
-    const builder = [...TYPESCRIPT, "scripts/tooling/packages/main.ts", "--out", folder];
+    const builder = [...TYPESCRIPT, "scripts/tooling/packages/main.ts", "--out", folder, ...PARTS];
     const built = given
       ? await run("cp", [...Object.values(FILES).map((file) => join(given, file)), folder])
       : await run(process.execPath, builder, undefined, 1_500);
