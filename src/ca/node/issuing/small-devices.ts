@@ -139,6 +139,8 @@ async function newOrEarlier(collection: Collection, signal: AbortSignal): Promis
     try {
       if (repeat !== undefined) return await finish(collection, repeat, signal);
     } catch (error) {
+      // Several dishonest signers can stall one after another, until the time is over.
+      if (error === signal.reason) break;
       if (!isBlocked(error, (one) => isTaken(one) || isUntimely(one), f)) throw error;
     }
   }

@@ -343,6 +343,19 @@ describe("members that serve a small device", () => {
       });
     }
 
+    it("give up such a serial also if signers that stall one after another use up the time for its repeat", async () => {
+      await signPartly(device, [1]);
+      const { timeout } = AbortSignal;
+      AbortSignal.timeout = () => AbortSignal.abort();
+      const codes: unknown[] = [];
+      try {
+        for (const seconds of [120, 2 * HOUR]) codes.push(await mesh.pass(seconds).then(() => codeOf(device.ask(1))));
+      } finally {
+        AbortSignal.timeout = timeout;
+      }
+      expect(codes).to.deep.equal(["too-few-validators", "serial-spent"]);
+    });
+
     /** Returns the code of a refusal after the liar has claimed a conflict, while an honest member is cut off. */
     function askBesieged(changes: Partial<EnrolRequest> = {}): Promise<unknown> {
       mesh.network = (call) => (call.to === LIAR ? taken() : without(3)(call));
