@@ -36,6 +36,19 @@ static bool has_other_signers(const sk_trust *next, const sk_trust *last) {
          !sk_equal(next->committee.members, last->committee.members) || !sk_equal(next->roots.body, last->roots.body);
 }
 
+static sk_bytes signed_part(sk_bytes certificate) {
+  sk_status status = SK_OK;
+  sk_reader outer = sk_der_open(certificate, DER_SEQUENCE, &status);
+  return sk_der_whole(&outer, DER_SEQUENCE);
+}
+
+/* Anybody can turn an ECDSA signature into a second valid one. That is news only if the first is not confirmed. */
+static bool has_other_cross(const sk_device *device, const sk_trust *next) {
+  const sk_bytes last = device->trust.last_cross;
+  if (!sk_equal(last, device->state.cross)) return !sk_equal(next->last_cross, last);
+  return !sk_equal(signed_part(next->last_cross), signed_part(last));
+}
+
 /* Applies the rule to a bundle that is not verified yet, and decides whether it would be written. */
 static sk_status find_news(const sk_device *device, sk_trust *next, bool *has_news) {
   const sk_pins *pins = &device->token.pins;
@@ -48,7 +61,7 @@ static sk_status find_news(const sk_device *device, sk_trust *next, bool *has_ne
   SK_TRY(sk_next_trust(device->port, last, next, pins, 0, has_news));
   if (sk_now(device) > next->not_after) return SK_EXPIRED;
   if (!*has_news || last == NULL || has_other_signers(next, last)) return SK_OK;
-  if (SK_WITH_X509 && !sk_equal(next->last_cross, last->last_cross)) {
+  if (SK_WITH_X509 && has_other_cross(device, next)) {
     return sk_is_earlier_cross(device, next->last_cross) ? SK_ROOT_OLD : SK_OK;
   }
   if (next->certified > last->certified || next->not_after > last->not_after) return SK_OK;

@@ -1,7 +1,18 @@
 /** The C library's public interface, against a simulated mesh and a relay that drops, repeats and alters messages. */
 import { expect } from "chai";
 
-import { DAY, FIRST, MESH, NOW, SECOND, THIRD, p256Signer, seed } from "../../scripts/tooling/docs/vectors/keys.js";
+import {
+  DAY,
+  FIRST,
+  MESH,
+  NOW,
+  SECOND,
+  THIRD,
+  altered,
+  p256Signer,
+  seed,
+} from "../../scripts/tooling/docs/vectors/keys.js";
+import { withHighS } from "../../scripts/tooling/docs/vectors/signatures.js";
 import { LISTED, listing, tokenWith } from "../../scripts/tooling/docs/vectors/tokens.js";
 import {
   CROSS_1,
@@ -21,6 +32,7 @@ import {
   root,
   succession,
 } from "../../scripts/tooling/docs/vectors/trust-objects.js";
+import { edited } from "../../scripts/tooling/docs/vectors/x509-objects.js";
 import { type CborValue, decodeCbor, encodeCbor } from "../../src/base/encoding/cbor.js";
 import { extension } from "../../src/base/encoding/x509/x509.js";
 import { decodeRequest } from "../../src/ca/core/request.js";
@@ -306,6 +318,17 @@ describe("a device of the C library", () => {
       mesh.cross = CROSS_1;
       expect(await offer({ list })).to.equal("root-old");
       expect(await identity()).to.deep.include(kept);
+    });
+
+    it("spends no write on its cross-certificate with a negated signature, and replaces such a one", async () => {
+      const negated = edited(CROSS_1, altered(ROOT.key, withHighS), {});
+      mesh.bundle = bundle({ crosses: [negated] });
+      await join(BY_KEY);
+      expect(await mesh.run()).to.equal("wrong-mesh");
+      expect(await offer()).to.equal("ok");
+      const before = await writes();
+      expect([await offer({ crosses: [negated] }), await offer()]).to.deep.equal(["ok", "ok"]);
+      expect([await writes(), (await identity()).above]).to.deep.equal([before, [CROSS_1]]);
     });
 
     it("gives no chain for new keys until the mesh has confirmed their cross-certificate", async () => {
