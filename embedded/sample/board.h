@@ -6,7 +6,7 @@
 
 extern const sk_flash board_flash;
 
-/* Keeps counting while the chip sleeps. */
+/* Keeps counting while the chip sleeps, and never wraps, as a tick of 32 bits would after 49 days. */
 uint64_t board_milliseconds(void);
 void board_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
@@ -22,7 +22,7 @@ int board_send(void *context, const unsigned char *data, size_t size);
 int board_receive(void *context, unsigned char *buffer, size_t capacity);
 void board_disconnect(void);
 
-/* Sends a frame to the neighbour over any radio or bus. Nothing needs to protect it. */
+/* Sends a frame to the neighbour over any radio or bus. The sample's three kinds need no protection. */
 void board_transmit(uint8_t kind, sk_bytes content);
 
 typedef struct {

@@ -13,6 +13,7 @@
 
 #define KEY_ID 1
 #define AUDIENCE "sensors"
+#define MINUTE_MS 60000
 
 /* The kinds of frames between neighbours. */
 enum { CHALLENGE = 1, PRESENTATION, PROOF };
@@ -60,14 +61,16 @@ static void publish(sk_bytes reading) {
 /* ---- Neighbours ---- */
 
 static uint8_t challenge[16];
-static bool is_challenge_open;
+static uint64_t challenge_ends_ms, proofs_from_ms;
 
 static void challenge_neighbour(void) {
-  is_challenge_open = psa_generate_random(challenge, sizeof challenge) == PSA_SUCCESS;
-  if (is_challenge_open) board_transmit(CHALLENGE, (sk_bytes){challenge, sizeof challenge});
+  if (psa_generate_random(challenge, sizeof challenge) != PSA_SUCCESS) return;
+  challenge_ends_ms = board_milliseconds() + MINUTE_MS;
+  board_transmit(CHALLENGE, (sk_bytes){challenge, sizeof challenge});
 }
 
-/* Hands the newest head to a neighbour that is behind, after the index of the device that the proof is about. */
+/* Hands the newest head to a neighbour that is behind. The proof follows its device's index, in this chip's byte order.
+ */
 static void hand_over_proof(void) {
   sk_bytes proof;
   uint64_t index;
@@ -77,8 +80,12 @@ static void hand_over_proof(void) {
   board_transmit(PROOF, (sk_bytes){outgoing, sizeof index + proof.size});
 }
 
-/* SK_AGAIN comes between two BLS verifications. Feed the watchdog there. */
+/*
+ * SK_AGAIN comes between two BLS verifications: feed the watchdog there. Anybody can send frames, and each challenge
+ * costs a signature, so limit their rate to what your battery allows.
+ */
 static void take_frame(uint8_t kind, sk_bytes frame) {
+  const uint64_t now_ms = board_milliseconds();
   sk_status status;
   uint64_t index;
   if (kind == CHALLENGE) {
@@ -86,20 +93,24 @@ static void take_frame(uint8_t kind, sk_bytes frame) {
     status = sk_present(device, frame, AUDIENCE, outgoing, sizeof outgoing, &presentation);
     if (status == SK_OK) board_transmit(PRESENTATION, presentation);
     else board_log("cannot present itself (%s)", sk_code(status));
-  } else if (kind == PRESENTATION && is_challenge_open) {
+  } else if (kind == PRESENTATION && now_ms < challenge_ends_ms) {
+    /* After a reset without the mesh, this accepts certificates and proofs that have expired meanwhile. */
     const sk_policy policy = {.audience = AUDIENCE, .allows_unknown_time = true};
     const sk_bytes asked = {challenge, sizeof challenge};
     sk_neighbour neighbour;
-    is_challenge_open = false;
-    do status = sk_verify_presentation(device, board_milliseconds(), &policy, asked, frame, &neighbour);
+    challenge_ends_ms = 0;
+    do status = sk_verify_presentation(device, now_ms, &policy, asked, frame, &neighbour);
     while (status == SK_AGAIN);
     if (status == SK_OK) board_log("accepted device %lu", (unsigned long)neighbour.index);
     else board_log("refused its neighbour (%s)", sk_code(status));
     if (status == SK_HEAD_ROLLBACK) hand_over_proof();
-  } else if (kind == PROOF && frame.size > sizeof index) {
+  } else if (kind == PROOF && frame.size > sizeof index && now_ms >= proofs_from_ms) {
     const sk_bytes proof = {frame.data + sizeof index, frame.size - sizeof index};
     memcpy(&index, frame.data, sizeof index);
-    while (sk_take_proof(device, board_milliseconds(), proof, index) == SK_AGAIN) continue;
+    proofs_from_ms = now_ms + MINUTE_MS; /* a forged one can cost seconds */
+    while (sk_take_proof(device, now_ms, proof, index) == SK_AGAIN) continue;
+  } else {
+    board_log("ignored a frame");
   }
 }
 
@@ -127,13 +138,14 @@ int main(void) {
   const sk_options options = {.wants_neighbours = true};
   sk_status status = sk_psa_open(&psa, KEY_ID, &board_flash) == PSA_SUCCESS ? SK_OK : SK_KEY_FAILED;
   if (status == SK_OK) status = sk_open(&device, &psa.port, &options, work, sizeof work);
-  /* The same token again changes nothing. */
-  const sk_bytes token = board_setting("token", received, sizeof received);
-  if (status == SK_OK && token.size > 0) status = sk_join(device, token, KEY_ID);
   if (status != SK_OK) {
     board_log("cannot start (%s)", sk_code(status));
     return 1;
   }
+  /* The same token again changes nothing. */
+  const sk_bytes token = board_setting("token", received, sizeof received);
+  if (token.size > 0) status = sk_join(device, token, KEY_ID);
+  if (status != SK_OK) board_log("cannot use its token (%s)", sk_code(status));
   if (!set_up_tls()) board_log("has no valid CA for its broker");
 
   for (sk_action action; sk_next(device, board_milliseconds(), &action) == SK_OK;) {

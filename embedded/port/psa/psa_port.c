@@ -104,7 +104,8 @@ static psa_status_t open_key(sk_psa *psa) {
   if (status != PSA_SUCCESS) return status;
   const psa_algorithm_t permitted = psa_get_key_algorithm(&attributes), hash = PSA_ALG_GET_HASH(permitted);
   const bool fits = psa_get_key_type(&attributes) == KEY_PAIR && psa_get_key_bits(&attributes) == 256 &&
-                    (psa_get_key_usage_flags(&attributes) & PSA_KEY_USAGE_SIGN_HASH) != 0 &&
+                    (psa_get_key_usage_flags(&attributes) & (PSA_KEY_USAGE_SIGN_HASH | PSA_KEY_USAGE_EXPORT)) ==
+                        PSA_KEY_USAGE_SIGN_HASH &&
                     PSA_ALG_IS_ECDSA(permitted) && (hash == PSA_ALG_SHA_256 || hash == PSA_ALG_ANY_HASH);
   if (PSA_ALG_IS_DETERMINISTIC_ECDSA(permitted)) psa->algorithm = PSA_ALG_DETERMINISTIC_ECDSA(PSA_ALG_SHA_256);
   psa_reset_key_attributes(&attributes);

@@ -12,7 +12,8 @@ extern "C" {
 
 #define SK_FLASH_BLOCK 64
 
-/* Two areas of flash that the processor can read in place. Each consists of whole sectors that nothing else uses. */
+/* Two areas of flash that the processor can read in place. Each consists of whole sectors that nothing else uses,
+ * and which the factory leaves erased. */
 typedef struct {
   const uint8_t *slots[2];
   size_t slot_size; /* a multiple of SK_FLASH_BLOCK; see sk_port.slot_size */
@@ -41,8 +42,10 @@ typedef struct {
  * exported. Pass the same identifier to sk_join. `psa` and `flash` must stay in place.
  *
  * An existing key, as in a secure element, has to be a P-256 key pair that permits PSA_KEY_USAGE_SIGN_HASH with ECDSA
- * and SHA-256. Fails with PSA_ERROR_NOT_PERMITTED for any other key, and with PSA_ERROR_INVALID_ARGUMENT for the size
- * of the slots. Other errors are those of PSA.
+ * and SHA-256, and no export. Fails with PSA_ERROR_NOT_PERMITTED for any other key, and with PSA_ERROR_INVALID_ARGUMENT
+ * for the size of the slots. Other errors are those of PSA. No other protocol may use the key.
+ *
+ * PSA needs true entropy at each start. If its generator repeats after a reset, two signatures reveal the key.
  *
  * The port traps if PSA later fails to compute a SHA-256, since no digest would be safe to go on with.
  */

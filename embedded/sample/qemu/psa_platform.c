@@ -9,9 +9,18 @@
 
 /* The first block of the sector, which is programmed last. The data follow in the next ones. */
 typedef struct {
-  psa_storage_uid_t uid;
-  uint32_t size, inverted_size; /* an interrupted write leaves a bit set in both */
+  psa_storage_uid_t uid, inverted_uid;
+  uint32_t size, inverted_size;
 } record;
+
+static record stored_record(void) {
+  record stored;
+  memcpy(&stored, flash_sectors[KEY_SECTOR], sizeof stored);
+  return stored;
+}
+
+/* An interrupted write leaves a bit set both in a number and in its inverse. */
+static bool is_complete(record it) { return it.uid == ~it.inverted_uid && it.size == ~it.inverted_size; }
 
 /* NOLINTBEGIN(readability-inconsistent-declaration-parameter-name) */
 
@@ -23,9 +32,8 @@ psa_status_t mbedtls_psa_external_get_random(mbedtls_psa_external_random_context
 }
 
 psa_status_t psa_its_get_info(psa_storage_uid_t uid, struct psa_storage_info_t *info) {
-  record stored;
-  memcpy(&stored, flash_sectors[KEY_SECTOR], sizeof stored);
-  if (stored.uid != uid || stored.size != ~stored.inverted_size) return PSA_ERROR_DOES_NOT_EXIST;
+  const record stored = stored_record();
+  if (!is_complete(stored) || stored.uid != uid) return PSA_ERROR_DOES_NOT_EXIST;
   *info = (struct psa_storage_info_t){.size = stored.size};
   return PSA_SUCCESS;
 }
@@ -48,12 +56,15 @@ static bool program(size_t offset, const void *data, size_t size) {
 
 psa_status_t psa_its_set(psa_storage_uid_t uid, uint32_t size, const void *data, psa_storage_create_flags_t flags) {
   (void)flags;
-  if (size > SECTOR_SIZE - SK_FLASH_BLOCK) return PSA_ERROR_INSUFFICIENT_STORAGE;
+  const record stored = stored_record();
+  const bool has_other = is_complete(stored) && stored.uid != uid;
+  if (has_other || size > SECTOR_SIZE - SK_FLASH_BLOCK) return PSA_ERROR_INSUFFICIENT_STORAGE;
   bool is_done = board_flash.erase(NULL, KEY_SECTOR);
   for (size_t at = 0; at < size && is_done; at += SK_FLASH_BLOCK) {
     is_done = program(SK_FLASH_BLOCK + at, (const uint8_t *)data + at, size - at);
   }
-  return is_done && program(0, &(record){uid, size, ~size}, sizeof(record)) ? PSA_SUCCESS : PSA_ERROR_STORAGE_FAILURE;
+  return is_done && program(0, &(record){uid, ~uid, size, ~size}, sizeof(record)) ? PSA_SUCCESS
+                                                                                  : PSA_ERROR_STORAGE_FAILURE;
 }
 
 psa_status_t psa_its_remove(psa_storage_uid_t uid) {

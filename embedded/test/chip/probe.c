@@ -82,9 +82,9 @@ static sk_status import_key(void) {
   psa_key_attributes_t attributes = psa_key_attributes_init();
   psa_set_key_type(&attributes, PSA_KEY_TYPE_ECC_KEY_PAIR(PSA_ECC_FAMILY_SECP_R1));
   psa_set_key_algorithm(&attributes, (psa_algorithm_t)number());
-  psa_set_key_usage_flags(&attributes, PSA_KEY_USAGE_SIGN_HASH);
-  psa_set_key_id(&attributes, KEY);
   const sk_bytes secret = bytes();
+  psa_set_key_usage_flags(&attributes, PSA_KEY_USAGE_SIGN_HASH | (number() ? PSA_KEY_USAGE_EXPORT : 0));
+  psa_set_key_id(&attributes, KEY);
   psa_key_id_t id;
   (void)psa_crypto_init();
   return of_psa(psa_import_key(&attributes, secret.data, secret.size, &id));

@@ -53,7 +53,7 @@ export async function chipFigures(): Promise<Record<string, number>> {
   const verify = (bytes: Uint8Array) =>
     accepted(call, "verify-presentation", mesh.milliseconds, AUDIENCE, CHALLENGE, bytes);
   try {
-    await accepted(call, "import", ECDSA, LISTED_SECRET);
+    await accepted(call, "import", ECDSA, LISTED_SECRET, false);
     await accepted(call, "port");
     const [workArea = NaN] = (await accepted(call, "open", false)).numbers;
     await accepted(call, "join", TOKEN);

@@ -17,6 +17,7 @@ import { LISTED_SECRET, TOKEN, accepted, chipFigures, librarySize } from "./figu
 import { firmware } from "./firmware.js";
 import { type FlashOperation, NorFlash } from "./nor-flash.js";
 import { Probe } from "./probe.js";
+import { FRAME, Sensor } from "./sensor.js";
 
 const [DETERMINISTIC_ECDSA, ECDSA_WITH_SHA_384] = [0x06_00_07_09, 0x06_00_06_0a];
 const NOT_PERMITTED = 133;
@@ -103,15 +104,49 @@ withTool(QEMU, "the port for firmware", () =>
       }
     });
 
-    it("refuses an existing key that cannot sign with ECDSA and SHA-256", async () => {
-      await accepted(probe.call, "import", ECDSA_WITH_SHA_384, LISTED_SECRET);
-      expect((await probe.call("port")).numbers[0]).to.equal(NOT_PERMITTED);
+    it("refuses an existing key that can be exported, or cannot sign with ECDSA and SHA-256", async () => {
+      for (const [algorithm, canExport] of [
+        [ECDSA_WITH_SHA_384, false],
+        [DETERMINISTIC_ECDSA, true],
+      ]) {
+        probe.reset(new NorFlash());
+        await accepted(probe.call, "import", algorithm, LISTED_SECRET, canExport);
+        expect((await probe.call("port")).numbers[0]).to.equal(NOT_PERMITTED);
+      }
+    });
+
+    it("lets the sample start beside a damaged token, and ignore a late answer and a second proof in a minute", async () => {
+      await accepted(probe.call, "import", DETERMINISTIC_ECDSA, LISTED_SECRET, false);
+      await publicKey();
+      await accepted(probe.call, "open", false);
+      await accepted(probe.call, "join", TOKEN);
+      const sensor = new Sensor(await firmware("sample"), () => undefined, probe.emulator.flash);
+      const junk = new Uint8Array(16);
+      const verdict = async (): Promise<string> => (await sensor.says(/^(ignored|refused|cannot present)/))[0];
+      const askedAndLate = async (seconds: number): Promise<string> => {
+        sensor.pressButton();
+        await new Promise((resolve) => (sensor.neighbour = resolve));
+        sensor.sleptSeconds += seconds;
+        sensor.receive(FRAME.presentation, junk);
+        return verdict();
+      };
+      sensor.isOnline = false;
+      sensor.settings.set("token", TOKEN.slice(0, -1));
+      sensor.powerOn();
+      try {
+        await sensor.says(/token-damaged/);
+        expect([await askedAndLate(0), await askedAndLate(61)]).to.deep.equal(["refused", "ignored"]);
+        for (const kind of [FRAME.proof, FRAME.proof, FRAME.challenge]) sensor.receive(kind, junk);
+        expect([await verdict(), await verdict()]).to.deep.equal(["ignored", "cannot present"]);
+      } finally {
+        sensor.powerOff();
+      }
     });
 
     it("has the previous state or the next after a reset in any erase or write of a join and a renewal, and goes on", async () => {
       const { call, emulator } = probe;
       const mesh = new SimulatedMesh(call);
-      await accepted(call, "import", DETERMINISTIC_ECDSA, LISTED_SECRET);
+      await accepted(call, "import", DETERMINISTIC_ECDSA, LISTED_SECRET, false);
       const { history } = emulator.flash;
       const from = history.length;
       await publicKey();
@@ -156,7 +191,7 @@ withTool(QEMU, "the port for firmware", () =>
     it("signs a reading that DeviceMessages.sol accepts", async () => {
       const { call } = probe;
       const mesh = new SimulatedMesh(call);
-      await accepted(call, "import", DETERMINISTIC_ECDSA, LISTED_SECRET);
+      await accepted(call, "import", DETERMINISTIC_ECDSA, LISTED_SECRET, false);
       await publicKey();
       await accepted(call, "open", true);
       await accepted(call, "join", TOKEN);
@@ -174,7 +209,7 @@ withTool(QEMU, "the port for firmware", () =>
 
     it("takes a token with a code only if it is built with that part", async () => {
       const joinByCode = async (): Promise<string> => {
-        await accepted(probe.call, "import", DETERMINISTIC_ECDSA, LISTED_SECRET);
+        await accepted(probe.call, "import", DETERMINISTIC_ECDSA, LISTED_SECRET, false);
         await publicKey();
         await accepted(probe.call, "open", false);
         const { code } = await probe.call("join", tokenWith());

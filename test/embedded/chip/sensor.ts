@@ -24,7 +24,7 @@ export class Sensor {
   /** Gets the frames that it transmits. */
   neighbour: (kind: number, content: Buffer) => void = () => undefined;
 
-  readonly #flash = new NorFlash();
+  readonly #flash: NorFlash;
   readonly #lines: string[] = [];
   readonly #events = new EventEmitter();
   readonly #image: string;
@@ -33,8 +33,8 @@ export class Sensor {
   #emulator: Emulator | undefined;
   #broker: Socket | undefined;
 
-  constructor(image: string, print: (line: string) => void) {
-    [this.#image, this.#print] = [image, print];
+  constructor(image: string, print: (line: string) => void, flash = new NorFlash()) {
+    [this.#image, this.#print, this.#flash] = [image, print, flash];
   }
 
   get memory(): Emulator["memory"] {
