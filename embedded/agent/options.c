@@ -110,7 +110,9 @@ static int collect(command name, int count, char **words, const char *values[FLA
     flag i = 0;
     while (i < FLAG_COUNT && (strlen(FLAGS[i].name) != size || strncmp(FLAGS[i].name, word, size) != 0)) i++;
     /* A word that is not a flag may be a part of a token, which must not reach a log. */
-    if (*word != '-') return report("usage", "`%s` takes only options, but word %d is none", COMMANDS[name], at + 2);
+    if (*word != '-')
+      return report("usage", "`%s` takes only options, such as %s, but word %d is not one", COMMANDS[name],
+                    1 << name == JOIN ? "--token-file FILE" : "--data FOLDER", at + 2);
     if (i == FLAG_COUNT || !(FLAGS[i].commands & 1 << name))
       return report("usage", "`%s` has no option %.*s", COMMANDS[name], (int)size, word);
     if (values[i]) return report("usage", "%s is given twice", FLAGS[i].name);

@@ -15,7 +15,7 @@ typedef struct {
   const char *advice;
 } remedy;
 
-#define NEW_TOKEN "get a new token (`swarmkeep fleet add --reissue`), and run `swarmkeep-lite join` with it."
+#define NEW_TOKEN "get a new token (`swarmkeep fleet add FLEET --reissue DEVICE --out FILE`), and `join` with it."
 #define CHECK_KERNEL "Check that memory is free, and that the kernel has getrandom, as from Linux 3.17 on."
 #define RESTORE_KEY "Restore key.pem. Without it, the registrar has to run `swarmkeep fleet replace`."
 #define ASK_REGISTRAR "Ask the fleet's registrar: a hold can be released, a revocation is permanent."
@@ -36,9 +36,8 @@ static const remedy OWN[] = {
     {"state-damaged", MACHINE,
      "Try again, with the version that wrote them. Otherwise remove state.0 and state.1, " NEW_TOKEN},
     {"folder-locked", MACHINE, "Stop that process first, or choose another folder with --data."},
-    {"file-missing", MACHINE, "Check the path."},
-    {"file-forbidden", MACHINE,
-     "Run the agent as the owner, on a writable file system, with a data folder of mode 0700."},
+    {"file-missing", MACHINE, "Check the path. The agent creates only its last folder, not the folders above it."},
+    {"file-forbidden", MACHINE, "Give the agent's account access to that path, on a writable file system."},
     {"file-exposed", MACHINE, "If you trust its content, give it to the agent's account, with mode 0700 or 0600."},
     {"file-too-large", MACHINE, "Check that the path refers to the right file."},
     {"disk-full", MACHINE, "Free some space; data stored earlier is not affected."},
@@ -56,9 +55,9 @@ static const remedy OWN[] = {
      "If this persists, new group keys wait for `swarmkeep mesh certify`, or the fleet has no X.509."},
     {"twins-missing", REFUSED, "Ask the fleet's registrar. If its peers accept only P-256, use the agent `swarmkeep`."},
     {"revoked", REFUSED, ASK_REGISTRAR},
-    {"tls-files-invalid", NETWORK, "Correct the problem that the warnings of `run` describe, and run it again."},
+    {"tls-files-invalid", NETWORK, "Repeat `join` if it has failed. Otherwise `run` names the cause in a warning."},
     {"unreachable", NETWORK,
-     "Check the network. Validators need Swarmkeep 0.7.0 or later, with their routes without TLS."},
+     "Check the network, and that the validators run Swarmkeep 0.7.0 or later, with their routes without TLS."},
     {"no-time", NETWORK, "Check that the device reaches most validators, within 20 s for each request."},
     {"too-slow", NETWORK, "Try again; `run` does so itself. On a slow link, choose a longer --interval, or --no-crl."},
     {"list-too-long", NETWORK, "If this persists, raise --max-list; the agent needs up to three times that in memory."},
@@ -68,7 +67,8 @@ static const remedy OWN[] = {
 };
 
 static const remedy REFUSALS[] = {
-    {"code-used", REFUSED, "If a stranger may have used the token, tell the registrar. Otherwise " NEW_TOKEN},
+    {"code-used", REFUSED,
+     "The token was used for another key. If by a stranger, tell the registrar. Otherwise " NEW_TOKEN},
     {"wrong-code", REFUSED, "If the token has expired or was replaced, " NEW_TOKEN},
     {"grace-over", REFUSED, "If this persists, the certificate expired too long ago: " NEW_TOKEN},
     {"generation-old", REFUSED, "If this persists, the device has missed a re-key: " NEW_TOKEN},

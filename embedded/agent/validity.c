@@ -14,7 +14,7 @@ void validity_warn_of_twins(void) {
 
 int validity_check_standing(const sk_identity *identity) {
   if (identity->standing != SK_STANDING_LISTED) return 0;
-  return report("revoked", "the revocation list names this device, %" PRIu64 ", so peers refuse its certificate",
+  return report("revoked", "the revocation list names this device, %" PRIu64 ", so peers with that list refuse it",
                 identity->index);
 }
 

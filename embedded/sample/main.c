@@ -60,7 +60,7 @@ static void publish(sk_bytes reading) {
 
 /* ---- Neighbours ---- */
 
-static uint8_t challenge[16];
+static uint8_t challenge[32];
 static uint64_t challenge_ends_ms, proofs_from_ms;
 
 static void challenge_neighbour(void) {
