@@ -355,7 +355,7 @@ the work area of 6,144 bytes and the port's structure. The calls are those of a 
 with either kind of certificate, against a simulated mesh of four. The application's buffers are not included.
 
 The emulator counts instructions, with PSA's but without the time of the flash and the network. A renewal lasts from the
-call that signs the request to the check of the bundle that follows it, which has no news.
+call that signs the request to the checks of two members' bundles, which follow it and have no news.
 The neighbour has a P-256 key and a certificate signed with Ed25519, under a head that the chip has verified before.`,
   },
   {

@@ -71,17 +71,17 @@ export async function chipFigures(): Promise<Record<string, number>> {
     const reading = message({ ...signed, audience: AUDIENCE, device: P256_DEVICE, serial: serialOf(NEIGHBOUR) });
     await accepted(call, "verify-message", mesh.milliseconds, AUDIENCE, reading);
 
-    // From the call that makes the request to the last call for the bundle that follows each renewal.
-    let bundleAt = 0;
+    // From the call that makes the request to the last call for the bundles of f + 1 members, which follow each renewal.
+    let bundles: number[] = [];
     mesh.relay = ({ path }, honest) => {
-      if (path === "/v1/certificate") from = costs.length - 1;
-      if (path.startsWith("/v1/bundle") && bundleAt < from) bundleAt = costs.length;
+      if (path === "/v1/certificate") [from, bundles] = [costs.length - 1, []];
+      if (path.startsWith("/v1/bundle")) bundles.push(costs.length);
       return honest();
     };
     expect(await mesh.run((2 * DAY) / 3)).to.equal("ok");
     expect(mesh.issued.size).to.equal(2);
-    expect(bundleAt).to.be.above(from);
-    const end = costs.findIndex(({ command }, at) => at > bundleAt && command === "next");
+    expect(bundles).to.have.length(2);
+    const end = costs.findIndex(({ command }, at) => at > Math.max(...bundles) && command === "next");
     const renewal = millions(costs.slice(from, end + 1));
 
     const [since, list] = [mesh.now, committeeAt(SECOND, mesh.now)];
