@@ -10,8 +10,11 @@ import { testFiles } from "../scripts/tooling/test-sources.mjs";
 // @ts-expect-error scripts have no types
 import { costOf, gateOf, readSchedule, withSlowFiles } from "../scripts/tooling/test-turns.mjs";
 
-/** Recorded minutes of one core. With the installation, the linters and the demonstration, two cores then need 40 minutes. */
-const BUDGET_MINUTES = { fixed: 46, turn: 24 };
+/**
+ * Recorded minutes of one core. With the installation, the linters and the demonstration, two cores then need 40 minutes,
+ * and up to 1.5 more for the C code of small devices, whose tests have three of a turn's minutes.
+ */
+const BUDGET_MINUTES = { fixed: 46, turn: 27 };
 
 describe("the schedule of the gate", () => {
   const [schedule, durations, files] = [readSchedule(), readDurations(), testFiles()];
