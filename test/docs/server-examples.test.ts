@@ -194,9 +194,18 @@ describe("the clients in pages and examples", () => {
         .map((name) => `${folder}/${name}`),
     );
     const clients = ["README.md", ...files]
-      .flatMap((name) => read(name).replaceAll("\\\n", "").split("\n"))
-      .filter((line) => /--cacert |--cafile |-CAfile /.test(line) && !OF_NO_DEVICE.test(line));
+      .flatMap((name) =>
+        read(name)
+          .replaceAll("\\\n", "")
+          .split("\n")
+          .map((line) => ({ name, line })),
+      )
+      .filter(({ line }) => /--cacert |--cafile |-CAfile /.test(line) && !OF_NO_DEVICE.test(line));
     expect(clients).to.have.length.above(4);
-    for (const line of clients) expect(line).to.match(/--crlfile |-crl_check.* -CRLfile /);
+    for (const { name, line } of clients) {
+      // This client has no option for a list.
+      if (line.startsWith("mosquitto_pub ")) expect(read(name), name).to.include("accepts a revoked broker");
+      else expect(line).to.match(/--crlfile |-crl_check.* -CRLfile |-CRL \S+ -crl_check/);
+    }
   });
 });

@@ -22,6 +22,9 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "scripts/rotation.ts": "--network",
   "src/base/runtime/installation.ts": "--global --prefix --allow-scripts --ignore-scripts",
 
+  // Options of swarmkeep-lite and mosquitto_pub.
+  "docs/devices/small-devices.md": "--max-list --proxy --verbose --insecure",
+
   // Options of other tools.
   "deploy/Containerfile": "--publish --network",
   "deploy/systemd/swarmkeep-as": "--pty --now --inspect-publish-uid",

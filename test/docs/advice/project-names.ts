@@ -30,7 +30,8 @@ export function unknownNamesIn(text: string, isVariable: (name: string) => boole
     if (!(script in scripts)) lacks("script", script);
     for (const [option] of rest.matchAll(/--[a-z-]+/g)) if (!scriptHas(script, option)) lacks("option", option);
   }
-  for (const [name] of text.matchAll(/SWARMKEEP_\w*[A-Z0-9]\b/g)) if (!isVariable(name)) lacks("variable", name);
+  // After -D, the name is a variable of CMake.
+  for (const [name] of text.matchAll(/(?<!-D)SWARMKEEP_\w*[A-Z0-9]\b/g)) if (!isVariable(name)) lacks("variable", name);
   for (const [link, page = "", anchor] of text.matchAll(/(?<![\w/-])(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)) {
     if (!existsSync(page) || (anchor !== undefined && !headingsOf(read(page)).includes(anchor))) lacks("page", link);
   }
