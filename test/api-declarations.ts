@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { type Node, SyntaxKind } from "typescript/unstable/ast";
-import { API, type Checker, type Symbol as Declared, SymbolFlags } from "typescript/unstable/sync";
+import { type Node, SyntaxKind } from "typescript/ast";
+import { API, type Checker, type Symbol as Declared, SymbolFlags } from "typescript/sync";
 
 const BUILT = fileURLToPath(new URL("../dist/", import.meta.url)).replaceAll("\\", "/");
 /** Declarations with a name of their own, unlike members and parameters. */
@@ -49,7 +49,7 @@ export function missingExports(files: readonly string[], folder: string): string
   writeFileSync(settings, JSON.stringify({ compilerOptions, files }));
   const api = new API({ cwd: folder });
   try {
-    const { checker, program } = api.updateSnapshot({ openProjects: [settings] }).getProjects()[0]!;
+    const { checker, program } = api.createSnapshot({ openProjects: [settings] }).getProjects()[0]!;
     return files.map((file) => {
       const exported = exportsOf(checker, checker.getSymbolAtLocation(program.getSourceFile(file)!)!);
       const reached = new Map(exported.map((symbol) => [symbol.id, symbol]));

@@ -2,6 +2,6 @@
  * Gives each property of fast-check the same inputs in every run, so that a result depends on the code alone.
  * SWARMKEEP_SEED chooses others. scripts/tooling/test-jobs.mjs adds this file to each run.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 fc.configureGlobal({ seed: Number(process.env["SWARMKEEP_SEED"] ?? 1) });

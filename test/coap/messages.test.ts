@@ -1,7 +1,7 @@
 import { hkdfSync } from "node:crypto";
 
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   CODE,
@@ -25,7 +25,7 @@ describe("messages of CoAP", () => {
     expect(decodeCoapMessage(encodeCoapMessage(request))).to.deep.equal(request);
   });
 
-  it("round-trips CoAP messages with extended option deltas and lengths", () => {
+  it("round-trips CoAP messages with extended option deltas and lengths", async () => {
     const edge = fc.constantFrom(0, 12, 13, 14, 268, 269, 270, 1_034);
     const option = fc.tuple(
       fc.oneof(edge, fc.nat(0xffff)),
@@ -39,7 +39,7 @@ describe("messages of CoAP", () => {
       options: fc.array(option, { maxLength: 6 }).map((list) => list.toSorted(([a], [b]) => a - b)),
       payload: fc.uint8Array(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(messages, (one) => void expect(decodeCoapMessage(encodeCoapMessage(one))).to.deep.equal({ ...one })),
     );
   });

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 
 import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { network } from "hardhat";
 
 import type { BLS12381Harness, BLS12381ReduceHarness } from "../../typechain-types/index.js";
@@ -126,7 +126,7 @@ describe("BLS12381", () => {
 
     it("agrees with an independent implementation for any key, message and tag", async () => {
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.bigInt({ min: 1n, max: R - 1n }),
           fc.uint8Array({ maxLength: 300 }),
           fc.uint8Array({ minLength: 1, maxLength: 255 }),
@@ -224,7 +224,7 @@ describe("BLS12381", () => {
   describe("hashToG2", () => {
     it("agrees with an independent implementation for any message and tag", async () => {
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.uint8Array({ maxLength: 500 }),
           fc.uint8Array({ minLength: 1, maxLength: 255 }),
           async (message, dst) => {
@@ -280,12 +280,12 @@ describe("BLS12381", () => {
     });
 
     it("is correct for any integer of 512 bits", async () => {
-      await fc.assert(fc.asyncProperty(fc.bigInt({ min: 0n, max: WORD * WORD - 1n }), expectReduced), { numRuns: 300 });
+      await fc.assert(fc.property(fc.bigInt({ min: 0n, max: WORD * WORD - 1n }), expectReduced), { numRuns: 300 });
     });
 
     it("is correct for any multiple of p, and for the numbers next to it", async () => {
       await fc.assert(
-        fc.asyncProperty(fc.bigInt({ min: 1n, max: (WORD * WORD) / P - 1n }), async (quotient) => {
+        fc.property(fc.bigInt({ min: 1n, max: (WORD * WORD) / P - 1n }), async (quotient) => {
           for (const offset of [-1n, 0n, 1n]) await expectReduced(quotient * P + offset);
         }),
         { numRuns: 100 },
@@ -299,7 +299,7 @@ describe("BLS12381", () => {
     it("adds, negates and compares like an independent implementation", async () => {
       expectPoint(await harness.generator(), g1(G1.BASE));
       await fc.assert(
-        fc.asyncProperty(scalar, scalar, async (a, b) => {
+        fc.property(scalar, scalar, async (a, b) => {
           const [p, q] = [G1.BASE.multiply(a), G1.BASE.multiply(b)];
           expectPoint(await harness.add(g1(p), g1(q)), g1(p.add(q)));
           expectPoint(await harness.negate(g1(p)), g1(p.negate()));
@@ -323,7 +323,7 @@ describe("BLS12381", () => {
 
     it("multiplies by several scalars like an independent implementation", async () => {
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.array(fc.tuple(scalar, fc.bigInt({ min: 0n, max: WORD - 1n })), { minLength: 1, maxLength: 9 }),
           async (terms) => {
             const points = terms.map(([k]) => G1.BASE.multiply(k));
@@ -396,7 +396,7 @@ describe("BLS12381", () => {
   describe("encodings of G1", () => {
     it("compresses like an independent implementation, and matches only that encoding", async () => {
       await fc.assert(
-        fc.asyncProperty(fc.bigInt({ min: 1n, max: R - 1n }), fc.nat({ max: 48 * 8 - 1 }), async (secret, bit) => {
+        fc.property(fc.bigInt({ min: 1n, max: R - 1n }), fc.nat({ max: 48 * 8 - 1 }), async (secret, bit) => {
           const point = G1.BASE.multiply(secret);
           const compressed = point.toBytes(true);
           expect(await harness.compress(g1(point))).to.equal(`0x${point.toHex(true)}`);

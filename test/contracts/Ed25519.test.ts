@@ -105,7 +105,7 @@ describe("Ed25519: a share judged on chain", () => {
   describe("isShareValid", () => {
     it("accepts the share of every polynomial and refuses every other share", async () => {
       await fc.assert(
-        fc.asyncProperty(polynomial, seat, scalar, async (coefficients, at, other) => {
+        fc.property(polynomial, seat, scalar, async (coefficients, at, other) => {
           const points = commit(coefficients);
           const share = evaluate(coefficients, at);
 
@@ -232,7 +232,7 @@ describe("Ed25519: a share judged on chain", () => {
       const edges = [0n, 1n, 2n, p - 1n, p, p + 1n, SIGN - 1n].flatMap((y) => [y, y | SIGN]);
 
       await fc.assert(
-        fc.asyncProperty(fc.oneof(anyEncoding, fc.constantFrom(...edges)), async (value) => {
+        fc.property(fc.oneof(anyEncoding, fc.constantFrom(...edges)), async (value) => {
           const encoding = littleEndian(value);
           const root = undecodableRoot(value % SIGN) ?? 0n;
 
@@ -244,7 +244,7 @@ describe("Ed25519: a share judged on chain", () => {
 
     it("never accepts a point, whatever the root", async () => {
       await fc.assert(
-        fc.asyncProperty(scalar, fc.bigInt({ min: 0n, max: (1n << 256n) - 1n }), async (k, root) => {
+        fc.property(scalar, fc.bigInt({ min: 0n, max: (1n << 256n) - 1n }), async (k, root) => {
           const point = multiply(Point.BASE, k);
           const { x, y } = point.toAffine();
           for (const hint of [root, x, y, 0n, field.mul(x, field.add(field.mul(d, field.sqr(y)), 1n))]) {

@@ -1,6 +1,6 @@
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { bytesToNumberBE } from "../../src/base/crypto/bytes.js";
 import { makeDealing } from "../../src/base/crypto/dealing.js";
@@ -52,7 +52,7 @@ describe("KeyCeremony under random input", () => {
   it("refuses random bytes as a dealing", async () => {
     const { length } = honest;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.oneof(fc.uint8Array({ minLength: length, maxLength: length }), fc.uint8Array({ maxLength: 2 * length })),
         expectRefused,
       ),
@@ -62,7 +62,7 @@ describe("KeyCeremony under random input", () => {
 
   it("refuses a dealing with any verified byte changed", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.nat({ max: JUDGED - 1 }), fc.integer({ min: 1, max: 255 }), async (at, mask) => {
+      fc.property(fc.nat({ max: JUDGED - 1 }), fc.integer({ min: 1, max: 255 }), async (at, mask) => {
         const changed = honest.slice();
         changed[at] = present(changed[at], "byte") ^ mask;
         await expectRefused(changed);
@@ -81,7 +81,7 @@ describe("KeyCeremony under random input", () => {
       fc.bigInt({ min: 0n, max: g1.order - 1n }).map((scalar) => commit(g1, scalar).toBytes()),
     );
     await fc.assert(
-      fc.asyncProperty(encoding, async (bytes) => {
+      fc.property(encoding, async (bytes) => {
         const good = succeeds(() => g1.decode(bytes));
         seen[good ? "good" : "bad"]++;
         expect(await harness.isProvenG1(bytes, g1Witness(bytes))).to.equal(!good);
@@ -94,7 +94,7 @@ describe("KeyCeremony under random input", () => {
   it("proves an Ed25519 commitment malformed exactly if it does not decode", async () => {
     const seen = { good: 0, bad: 0 };
     await fc.assert(
-      fc.asyncProperty(fc.uint8Array({ minLength: 32, maxLength: 32 }), async (bytes) => {
+      fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), async (bytes) => {
         const good = succeeds(() => ed.decode(bytes));
         seen[good ? "good" : "bad"]++;
         // There is no witness for a valid one, so any bytes are used.

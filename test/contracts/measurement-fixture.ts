@@ -24,11 +24,11 @@ export type Measured = Awaited<ReturnType<typeof contractsOf>>;
 /** The contracts that a mesh's rotation created, at the time when its first round may begin. */
 export async function contractsOf(mesh: Mesh) {
   const { ethers, networkHelpers } = mesh.on;
-  const [measurement, reputation, pool] = await Promise.all([
-    ethers.getContractAt("Measurement", await mesh.rotation.measurement()),
-    ethers.getContractAt("Reputation", await mesh.rotation.reputation()),
-    ethers.getContractAt("RewardPool", await mesh.rotation.rewards()),
-  ]);
+  const [measurement, reputation, pool] = [
+    await ethers.getContractAt("Measurement", await mesh.rotation.measurement()),
+    await ethers.getContractAt("Reputation", await mesh.rotation.reputation()),
+    await ethers.getContractAt("RewardPool", await mesh.rotation.rewards()),
+  ];
   await networkHelpers.time.increase(PARAMETERS.epochSeconds / 4);
   return { mesh, measurement, reputation, pool, committee: officeOf(mesh).committee };
 }

@@ -35,7 +35,10 @@ export function relayTo(path: string): Server {
   };
   return createServer((client) => {
     client.on("error", () => client.destroy());
-    client.once("data", (command) => void relay(command).then(client.end.bind(client), client.destroy.bind(client)));
+    client.once(
+      "data",
+      (command: Buffer) => void relay(command).then(client.end.bind(client), client.destroy.bind(client)),
+    );
   });
 }
 

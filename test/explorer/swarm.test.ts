@@ -1,6 +1,6 @@
 /** The data and the geometry of the swarm's picture, without a browser. */
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { RegistrarAccess } from "../../src/explorer/registrar-access.js";
 import { type Box, combOf, layoutOf } from "../../src/explorer/views/swarm/layout.js";
@@ -50,7 +50,7 @@ describe("the data of the swarm's picture", () => {
     });
     const step = fc.integer({ min: 2, max: 400 });
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 1, max: 90_000 }), batches, step, step, async (first, more, a, b) => {
+      fc.property(fc.integer({ min: 1, max: 90_000 }), batches, step, step, async (first, more, a, b) => {
         const scene = new Scene(T).fleets(first, ...Array<number>(11).fill(2)).grow(more);
         const all = scene.indexes();
         const revoked = new Set(all.filter((index) => index % a === 0));
@@ -182,9 +182,9 @@ describe("the layout of the swarm's picture", () => {
   const areApart = (a: Box, b: Box): boolean =>
     a.x + a.width <= b.x || b.x + b.width <= a.x || a.y + a.height <= b.y || b.y + b.height <= a.y;
 
-  it("keeps all parts apart and within the width, on any screen", () => {
+  it("keeps all parts apart and within the width, on any screen", async () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 300 }), { maxLength: 9 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 300, max: 1_250 }), sizes, (width, cells) => {
         const { committee, combs, height } = layoutOf(width, { width: 300, height: 370 }, cells.map(combOf));
         const boxes = [committee, ...combs];

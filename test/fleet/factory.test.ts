@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { NO_KEY } from "../../src/ca/core/first-boot.js";
 import { checkManifest } from "../../src/ca/core/manifest.js";
@@ -88,7 +88,7 @@ describe("factory", () => {
     const sizes = fc.tuple(fc.nat({ max: 4 }), fc.nat({ max: 4 }), fc.integer({ min: 1, max: 9 }));
     let run = 0;
     await fc.assert(
-      fc.asyncProperty(sizes, async ([identities, shared, others]) => {
+      fc.property(sizes, async ([identities, shared, others]) => {
         folder = join(folder, String(run++));
         const batch = await provision([
           { join: "identity-key", keyType: KEY_TYPE.ed25519, count: identities },

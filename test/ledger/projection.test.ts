@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { toBeHex, zeroPadValue } from "ethers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { RevocationBitmap } from "../../src/ledger/bitmap.js";
 import type { LedgerEvent } from "../../src/ledger/events.js";
@@ -118,8 +118,8 @@ describe("projection", () => {
     });
   });
 
-  it("keeps the state at a block, however many events follow", () => {
-    fc.assert(
+  it("keeps the state at a block, however many events follow", async () => {
+    await fc.assert(
       fc.property(stream, fc.nat(), (events, cut) => {
         const block = events.length === 0 ? 0 : (events[cut % events.length]?.blockNumber ?? 0);
         const early = projected(events.filter((event) => event.blockNumber <= block));
@@ -135,8 +135,8 @@ describe("projection", () => {
     );
   });
 
-  it("reaches the same state however the events are split into batches", () => {
-    fc.assert(
+  it("reaches the same state however the events are split into batches", async () => {
+    await fc.assert(
       fc.property(stream, fc.array(fc.nat(59), { maxLength: 5 }), (events, cuts) => {
         const last = events.at(-1)?.blockNumber ?? 0;
         const split = new Projection();
@@ -152,8 +152,8 @@ describe("projection", () => {
     );
   });
 
-  it("tracks revocations and holds like a reference model, for random events", () => {
-    fc.assert(
+  it("tracks revocations and holds like a reference model, for random events", async () => {
+    await fc.assert(
       fc.property(stream, fc.nat(70), fc.nat(70), (events, a, b) => {
         const projection = projected(events);
         const model = (block: number): bigint[] => {

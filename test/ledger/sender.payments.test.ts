@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 import { Wallet, toBeHex } from "ethers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { withSender } from "../../src/committee/client/ledger.js";
 import type { Endpoint } from "../../src/ledger/endpoint.js";
@@ -73,7 +73,7 @@ describe("a payment", () => {
 
   it("is made at most once and reported truly, whatever answers are lost, repeated or late", async () => {
     let confirmed = 0;
-    const property = fc.asyncProperty(SEED, FAULTS, fc.constantFrom(1, 2), async (seed, faults, processes) => {
+    const property = fc.property(SEED, FAULTS, fc.constantFrom(1, 2), async (seed, faults, processes) => {
       const chain = new UnreliableChain(wallet.address, seed, faults);
       const outcomes = await Promise.all(
         Array.from({ length: processes }, (_, i) => outcomeOf(senderAt(chain.endpoint("node")), i + 1)),
@@ -86,7 +86,7 @@ describe("a payment", () => {
   });
 
   it("is made at most once and reported truly while one of three endpoints lies", async () => {
-    const property = fc.asyncProperty(SEED, async (seed) => {
+    const property = fc.property(SEED, async (seed) => {
       const chain = new UnreliableChain(wallet.address, seed, { ...CALM, rate: 0.03 });
       const group = groupOf([chain.endpoint("liar", true), chain.endpoint("b"), chain.endpoint("c")], {});
       expectTrue(chain, 1, await outcomeOf(senderAt(group), 1));
@@ -96,7 +96,7 @@ describe("a payment", () => {
   });
 
   it("is made exactly once by a command that is repeated after a crash or an error", async () => {
-    const property = fc.asyncProperty(SEED, FAULTS, fc.integer({ min: 5, max: 14 }), async (seed, faults, fatal) => {
+    const property = fc.property(SEED, FAULTS, fc.integer({ min: 5, max: 14 }), async (seed, faults, fatal) => {
       const chain = new UnreliableChain(wallet.address, seed, { ...faults, reorganises: false });
       const [before, after] = [await mkdtemp(join(folder, "a")), await mkdtemp(join(folder, "b"))];
       const node = chain.endpoint("node");

@@ -1,6 +1,6 @@
 /** Snapshots as a function of the events: their bytes, their size, and the answers of a pruned projection. */
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { AttestationLogState } from "../../src/attestation/ledger/attestation-log-state.js";
 import { toHex0x } from "../../src/base/encoding/hex.js";
@@ -196,9 +196,9 @@ describe("snapshot", function () {
     for (const value of [0.5, -1n, null, new Date(0)]) expect(() => encodeLedgerState(value)).to.throw(TypeError);
   });
 
-  it("answers for all blocks from the horizon on like a list that was never pruned", () => {
+  it("answers for all blocks from the horizon on like a list that was never pruned", async () => {
     const change = fc.record({ kind: fc.nat(4), mask: fc.bigInt(1n, 15n), prunesBack: fc.option(fc.nat(5)) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 24 }), fc.nat(6), (changes, back) => {
         const [never, once, often] = [new RevocationBitmap(), new RevocationBitmap(), new RevocationBitmap()];
         const [last, horizon] = [changes.length, changes.length - back];

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { TickClock, headTimes, isScheduled, lastKnownTick, tickTime, type TimedBlock } from "../../src/ledger/ticks.js";
 
@@ -28,7 +28,7 @@ const gaps = fc.array(fc.integer({ min: 1, max: 100 }), { minLength: 1, maxLengt
 describe("ticks", () => {
   it("finds a tick's reference block, the last one not after its time, in any order of requests", async () => {
     await fc.assert(
-      fc.asyncProperty(gaps, fc.infiniteStream(fc.nat()), async (gaps, order) => {
+      fc.property(gaps, fc.iterator(fc.nat()), async (gaps, order) => {
         const chain = chainOf(gaps);
         const finalised = chain[chain.length - 1] as TimedBlock;
         const clock = clockOf(chain);
@@ -46,7 +46,7 @@ describe("ticks", () => {
 
   it("keeps a tick's reference block as the chain grows", async () => {
     await fc.assert(
-      fc.asyncProperty(gaps, fc.nat(), async (gaps, cut) => {
+      fc.property(gaps, fc.nat(), async (gaps, cut) => {
         const chain = chainOf(gaps);
         const early = chain[1 + (cut % gaps.length)] as TimedBlock;
         const late = chain[chain.length - 1] as TimedBlock;
@@ -95,7 +95,7 @@ describe("ticks", () => {
 
   it("finds the newest revocation head that is due by schedule or because the list changed", async () => {
     await fc.assert(
-      fc.asyncProperty(gaps, fc.array(fc.nat(200), { maxLength: 5 }), fc.nat(30), async (gaps, changes, after) => {
+      fc.property(gaps, fc.array(fc.nat(200), { maxLength: 5 }), fc.nat(30), async (gaps, changes, after) => {
         const chain = chainOf(gaps);
         const finalised = chain[chain.length - 1] as TimedBlock;
         const changed = (from: number, to: number): boolean => changes.some((block) => block > from && block <= to);

@@ -3,8 +3,8 @@ import assert from "node:assert";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { type Node, SyntaxKind } from "typescript/unstable/ast";
-import { API, type Checker, type Symbol as Declared, SymbolFlags } from "typescript/unstable/sync";
+import { type Node, SyntaxKind } from "typescript/ast";
+import { API, type Checker, type Symbol as Declared, SymbolFlags } from "typescript/sync";
 
 export interface Export {
   readonly name: string;
@@ -109,7 +109,7 @@ export function readExports(files: readonly string[], folder: string): Export[][
   writeFileSync(settings, JSON.stringify({ compilerOptions, files }));
   const api = new API({ cwd: folder });
   try {
-    const [project] = api.updateSnapshot({ openProjects: [settings] }).getProjects();
+    const [project] = api.createSnapshot({ openProjects: [settings] }).getProjects();
     assert(project, `TypeScript cannot open ${settings}`);
     const { checker, program } = project;
     const moduleOf = (file: string): Declared => {

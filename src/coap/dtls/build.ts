@@ -51,7 +51,7 @@ export async function buildDtlsProgram(path: string, environment: NodeJS.Process
 }
 
 function buildError(compiler: string, cause: ExecFileException): SwarmkeepError {
-  const { code, stderr = "" } = cause;
+  const [code, stderr] = [cause.code, String(cause.stderr ?? "")];
   if (code === "ENOENT" || code === "EACCES") {
     return new SwarmkeepError(`the C compiler ${compiler} is not installed`, {
       kind: "environment",

@@ -136,7 +136,7 @@ function serve(socket: Socket, requests: AgentRequests, log: Logger): void {
     socket.resume();
     await next();
   };
-  socket.on("data", (part) => {
+  socket.on("data", (part: Buffer) => {
     received = Buffer.concat([received, part]);
     void next();
   });

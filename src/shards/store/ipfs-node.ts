@@ -18,16 +18,16 @@ import { cidOf } from "../keys/cid.js";
 
 /** Packages to install, as arguments of `npm install`. */
 export const IPFS_PACKAGES: readonly string[] = [
-  "libp2p@3.3.11",
+  "libp2p@3.6.2",
   "@chainsafe/libp2p-noise@17.0.0",
   "@chainsafe/libp2p-yamux@8.0.1",
   "@helia/bitswap@3.2.3",
-  "@libp2p/crypto@5.1.23",
-  "@libp2p/identify@4.1.14",
-  "@libp2p/kad-dht@16.4.5",
-  "@libp2p/ping@3.1.13",
+  "@libp2p/crypto@5.2.2",
+  "@libp2p/identify@4.1.23",
+  "@libp2p/kad-dht@16.5.0",
+  "@libp2p/ping@3.1.22",
   "@libp2p/pnet@3.0.27",
-  "@libp2p/tcp@11.0.28",
+  "@libp2p/tcp@11.0.37",
   "@multiformats/multiaddr@13.0.3",
   "datastore-core@12.0.1",
   "multiformats@13.4.2",

@@ -1,6 +1,6 @@
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { toBytes } from "../../../src/base/crypto/bytes.js";
 import { hashToG2, nobleBls, provePossession, verifyPossession, type Bls } from "../../../src/base/crypto/bls.js";
@@ -88,8 +88,8 @@ describe("BLS signatures", () => {
     });
   });
 
-  it("are identical with both implementations, for any secret and message", () => {
-    fc.assert(
+  it("are identical with both implementations, for any secret and message", async () => {
+    await fc.assert(
       fc.property(fc.bigInt(1n, g1.order - 1n), fc.uint8Array({ maxLength: 80 }), (scalar, message) => {
         const secret = toBytes(scalar, 32);
         const [key, signature] = [nobleBls.publicKey(secret), nobleBls.sign(secret, message)];

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { keccak_256 } from "@noble/hashes/sha3.js";
 
 import { makeDealing, parseDealing } from "../../../src/base/crypto/dealing.js";
@@ -71,9 +71,9 @@ describe("decoders", () => {
   ];
 
   for (const [name, good, decode] of decoders) {
-    it(`${name}: ${RUNS} hostile inputs decode to the only value with that encoding, or throw CryptoError`, () => {
+    it(`${name}: ${RUNS} hostile inputs decode to the only value with that encoding, or throw CryptoError`, async () => {
       expect(() => decode(good)).not.to.throw();
-      fc.assert(
+      await fc.assert(
         fc.property(hostile(good), (bytes) => {
           try {
             const again = decode(bytes);
@@ -87,7 +87,7 @@ describe("decoders", () => {
     });
   }
 
-  it("G1 has the same results natively and in JavaScript", () => {
+  it("G1 has the same results natively and in JavaScript", async () => {
     const answers = (decode: NativeG1 | undefined, bytes: Uint8Array): (string | undefined)[] => {
       useNativeG1(decode);
       return [() => packG1(g1.decode(bytes.subarray(0, 48))), () => packG1(unpackG1(bytes))].map((read) => {
@@ -108,7 +108,7 @@ describe("decoders", () => {
     );
     try {
       expect(answers(blstG1, compressed[0] as Uint8Array)[0]).to.be.a("string");
-      fc.assert(
+      await fc.assert(
         fc.property(bytes, (input) => {
           expect(answers(blstG1, input)).to.deep.equal(answers(undefined, input));
         }),
@@ -119,10 +119,10 @@ describe("decoders", () => {
     }
   });
 
-  it("G1 has the same commitments natively and in JavaScript", () => {
+  it("G1 has the same commitments natively and in JavaScript", async () => {
     const secrets = fc.oneof(fc.constantFrom(1n, g1.order - 1n), fc.bigInt({ min: 1n, max: g1.order - 1n }));
     useNativeG1(blstG1);
-    fc.assert(fc.property(secrets, (secret) => commit(g1, secret).equals(g1.base.multiply(secret))));
+    await fc.assert(fc.property(secrets, (secret) => commit(g1, secret).equals(g1.base.multiply(secret))));
   });
 
   it("an Ed25519 key of small order is refused", () => {

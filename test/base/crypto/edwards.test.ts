@@ -99,8 +99,8 @@ describe("FROST against the implementation of @noble/curves", () => {
   const id = (seat: number) => ed25519_FROST.Identifier.fromNumber(seat);
   const publicKey = {
     signers: { min: key.t, max: key.n },
-    commitments: [key.groupKey],
-    verifyingShares: Object.fromEntries([...key.verificationKeys].map(([seat, own]) => [id(seat), own])),
+    commitments: [key.groupKey.slice()],
+    verifyingShares: Object.fromEntries([...key.verificationKeys].map(([seat, own]) => [id(seat), own.slice()])),
   };
 
   it("members of both implementations sign together", () => {
@@ -112,7 +112,11 @@ describe("FROST against the implementation of @noble/curves", () => {
       ...own.map(({ commitment }) => commitment),
       { seat: 4, hiding: other.commitments.hiding, binding: other.commitments.binding },
     ];
-    const list = commitments.map(({ seat, ...rest }) => ({ identifier: id(seat), ...rest }));
+    const list = commitments.map(({ seat, hiding, binding }) => ({
+      identifier: id(seat),
+      hiding: hiding.slice(),
+      binding: binding.slice(),
+    }));
     const shares = new Map(
       own.map((nonces) => {
         const { seat } = nonces.commitment;

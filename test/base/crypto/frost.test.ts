@@ -1,6 +1,6 @@
 import { ed25519 } from "@noble/curves/ed25519.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { bytesToNumberBE } from "../../../src/base/crypto/bytes.js";
 import { CryptoError } from "../../../src/base/crypto/errors.js";
@@ -180,9 +180,9 @@ function frostTests(): void {
     return { session, shares };
   };
 
-  it("any t or more members create a standard Ed25519 signature", () => {
+  it("any t or more members create a standard Ed25519 signature", async () => {
     const seats = fc.shuffledSubarray([1, 2, 3, 4, 5, 6, 7], { minLength: key.t });
-    fc.assert(
+    await fc.assert(
       fc.property(seats, (some) => {
         const { session, shares } = sign(some);
         const signature = aggregateShares(key, session, shares);

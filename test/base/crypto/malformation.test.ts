@@ -1,7 +1,7 @@
 import { bls12_381 } from "@noble/curves/bls12-381.js";
 import { ed25519 } from "@noble/curves/ed25519.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { bytesToNumberBE } from "../../../src/base/crypto/bytes.js";
 import { ed, g1 } from "../../../src/base/crypto/group.js";
@@ -13,9 +13,9 @@ const Q = ed25519.Point.Fp.ORDER;
 const D = ed25519.Point.CURVE().d;
 
 describe("witness of a malformed commitment", () => {
-  it("produces a witness of why a G1 encoding is invalid", () => {
+  it("produces a witness of why a G1 encoding is invalid", async () => {
     let [offCurve, outside] = [0, 0];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 48, maxLength: 48 }), (bytes) => {
         bytes[0] = ((bytes[0] as number) & 0x1f) | 0x80;
         fc.pre(!succeeds(() => g1.decode(bytes)));
@@ -43,9 +43,9 @@ describe("witness of a malformed commitment", () => {
     }
   });
 
-  it("produces a witness of why an Ed25519 encoding is invalid", () => {
+  it("produces a witness of why an Ed25519 encoding is invalid", async () => {
     let shown = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), (bytes) => {
         fc.pre(!succeeds(() => ed.decode(bytes)));
         const witness = edWitness(bytes);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { nobleBls } from "../../../src/base/crypto/bls.js";
 import { g1 } from "../../../src/base/crypto/group.js";
@@ -17,11 +17,11 @@ describe("threshold BLS signature", () => {
   const seatsOf = (minimum: number, maximum: number) =>
     fc.shuffledSubarray(partials, { minLength: minimum, maxLength: maximum });
 
-  it("combines any t or more partial signatures into the same group signature", () => {
+  it("combines any t or more partial signatures into the same group signature", async () => {
     const expected = combinePartials(partials.slice(0, key.t));
     expect(nobleBls.verify(key.groupKey, message, expected)).to.equal(true);
     expect(blstBls.verify(key.groupKey, message, expected)).to.equal(true);
-    fc.assert(
+    await fc.assert(
       fc.property(seatsOf(key.t, N), (some) => {
         expect(combinePartials(some)).to.deep.equal(expected);
         expect(combinePartials(some, blstBls)).to.deep.equal(expected);
@@ -30,13 +30,13 @@ describe("threshold BLS signature", () => {
     );
   });
 
-  it("weights partial signatures with the Lagrange coefficients of their seats", () => {
+  it("weights partial signatures with the Lagrange coefficients of their seats", async () => {
     const seats = fc.uniqueArray(fc.oneof(fc.integer({ min: 1, max: 32 }), fc.integer({ min: 1, max: 0xffff })), {
       minLength: 1,
       maxLength: 32,
       size: "max",
     });
-    fc.assert(
+    await fc.assert(
       fc.property(seats, (some) => {
         const signatures = some.map((seat) => blstBls.sign(new Uint8Array(32).fill(1), Buffer.from(`${seat}`)));
         const any = some.map((seat, i) => ({ seat, signature: signatures[i]! }));
@@ -47,8 +47,8 @@ describe("threshold BLS signature", () => {
     );
   });
 
-  it("forms no valid signature from fewer than t partial signatures", () => {
-    fc.assert(
+  it("forms no valid signature from fewer than t partial signatures", async () => {
+    await fc.assert(
       fc.property(seatsOf(1, key.t - 1), (some) => !blstBls.verify(key.groupKey, message, combinePartials(some))),
       { numRuns: 20 },
     );
@@ -79,9 +79,9 @@ describe("threshold BLS signature", () => {
       .that.deep.equals([2, 4]);
   });
 
-  it("combines partial signatures to the same result in noble and blst", () => {
+  it("combines partial signatures to the same result in noble and blst", async () => {
     const seats = fc.uniqueArray(fc.integer({ min: 1, max: 32 }), { minLength: 1, maxLength: 22 });
-    fc.assert(
+    await fc.assert(
       fc.property(seats, (chosen) => {
         const parts = chosen.map((seat, i) => ({
           seat,

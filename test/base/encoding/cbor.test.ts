@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { type CborValue, decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { bytes, entry, map, optional, text, tuple, uint } from "../../../src/base/encoding/reader.js";
@@ -27,8 +27,8 @@ const value: fc.Arbitrary<CborValue> = fc.letrec<{ item: CborValue }>((tie) => (
 })).item;
 
 describe("CBOR, core deterministic encoding (RFC 8949, section 4.2.1)", () => {
-  it("round-trips any CBOR value to the same bytes", () => {
-    fc.assert(
+  it("round-trips any CBOR value to the same bytes", async () => {
+    await fc.assert(
       fc.property(value, (item) => {
         const encoded = encodeCbor(item);
         expect(hex(encodeCbor(decodeCbor(encoded, "item")))).to.equal(hex(encoded));
@@ -36,9 +36,9 @@ describe("CBOR, core deterministic encoding (RFC 8949, section 4.2.1)", () => {
     );
   });
 
-  it("accepts only the deterministic CBOR encoding of a value", () => {
+  it("accepts only the deterministic CBOR encoding of a value", async () => {
     const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(value, changes, (item, changed) => {
         const encoded = encodeCbor(item);
         for (const [at, byte] of changed) encoded[at % encoded.length] = byte;

@@ -1,12 +1,12 @@
 import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { fromHex0x, readHex, toHex0x } from "../../../src/base/encoding/hex.js";
 
 describe("hexadecimal with a prefix", () => {
-  it("writes and reads hexadecimal like ethers, in either letter case", () => {
-    fc.assert(
+  it("writes and reads hexadecimal like ethers, in either letter case", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const text = hexlify(bytes);
         expect(toHex0x(bytes)).to.equal(text);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { isPem, parsePem, parseSinglePem, pem } from "../../../src/base/encoding/pem.js";
 import { expectRefusal, seed } from "../../ca/core/fixtures.js";
@@ -18,8 +18,8 @@ function problemOf(text: string): string {
 }
 
 describe("PEM", () => {
-  it("round-trips a PEM block of any length", () => {
-    fc.assert(
+  it("round-trips a PEM block of any length", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), (der) => {
         expect(parseSinglePem(pem("CERTIFICATE", der), "CERTIFICATE")).to.deep.equal(der);
       }),

@@ -3,7 +3,7 @@ import { p256 } from "@noble/curves/nist.js";
 import { bytesToNumberLE, numberToBytesLE } from "@noble/curves/utils.js";
 import { sha512 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { nobleSignatures } from "../../../src/base/encoding/signatures.js";
 import { verifyCertificate } from "../../../src/ca/core/certificate.js";
@@ -30,9 +30,9 @@ describe("signatures of devices: noble and native agree", () => {
     ["verifyEd25519", ed25519Holder],
     ["verifyP256", p256Holder],
   ] as const) {
-    it(`${scheme}: for valid signatures, and for those with a changed bit`, () => {
+    it(`${scheme}: for valid signatures, and for those with a changed bit`, async () => {
       const which = fc.constantFrom(0, 1, 2);
-      fc.assert(
+      await fc.assert(
         fc.property(
           fc.string({ minLength: 1 }),
           fc.uint8Array({ minLength: 1 }),
@@ -50,8 +50,8 @@ describe("signatures of devices: noble and native agree", () => {
       );
     });
 
-    it(`${scheme}: for inputs of any length`, () => {
-      fc.assert(
+    it(`${scheme}: for inputs of any length`, async () => {
+      await fc.assert(
         fc.property(
           fc.uint8Array({ maxLength: 70 }),
           fc.uint8Array(),

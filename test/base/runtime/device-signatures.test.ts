@@ -3,7 +3,7 @@ import { p256 } from "@noble/curves/nist.js";
 import { bytesToNumberLE, concatBytes } from "@noble/curves/utils.js";
 import { sha512 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { nobleSignatures } from "../../../src/base/encoding/signatures.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
@@ -17,8 +17,8 @@ describe("native device signatures", () => {
     ["Ed25519", ed25519, "verifyEd25519"],
     ["P-256", p256, "verifyP256"],
   ] as const) {
-    it(`${name} agrees with noble on valid and altered signatures`, () => {
-      fc.assert(
+    it(`${name} agrees with noble on valid and altered signatures`, async () => {
+      await fc.assert(
         fc.property(message, mutation, (bytes, { at, flip }) => {
           const { secretKey, publicKey } = curve.keygen();
           const signature = Uint8Array.from(curve.sign(bytes, secretKey));
@@ -32,8 +32,8 @@ describe("native device signatures", () => {
       );
     });
 
-    it(`${name} refuses bytes that are not a key or signature`, () => {
-      fc.assert(
+    it(`${name} refuses bytes that are not a key or signature`, async () => {
+      await fc.assert(
         fc.property(fc.uint8Array({ maxLength: 70 }), fc.uint8Array({ maxLength: 70 }), (key, signature) => {
           expect(nativeSignatures[check](key, new Uint8Array(3), signature)).to.equal(false);
         }),

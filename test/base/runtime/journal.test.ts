@@ -2,7 +2,7 @@ import { appendFile, readFile, readdir, truncate, writeFile } from "node:fs/prom
 import { join } from "node:path";
 
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import type { Journal } from "../../../src/base/runtime/journal.js";
 import { removeScratchFolders, scratchFolder, scratchJournal } from "./scratch.js";
@@ -96,7 +96,7 @@ describe("a journal", () => {
 
   it("recovers a prefix of the records from a journal that is truncated anywhere", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.uint8Array({ maxLength: 60 }), { minLength: 1, maxLength: 12 }),
         fc.double({ min: 0, max: 1, noNaN: true }),
         async (payloads, fraction) => {

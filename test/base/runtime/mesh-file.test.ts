@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { formatMeshFile, parseMeshFile } from "../../../src/base/runtime/mesh-file.js";
@@ -46,8 +46,8 @@ describe("mesh file", () => {
     expect(() => parseMeshFile(text, "mesh.json")).to.throw(/^(?!.*secret).*field rpc/);
   });
 
-  it("refuses arbitrary text as a mesh file with a typed error", () => {
-    fc.assert(
+  it("refuses arbitrary text as a mesh file with a typed error", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.string(), fc.json()), (text) => {
         expect(codeOf(text).code).to.equal("mesh-file-damaged");
       }),

@@ -73,7 +73,7 @@ describe("an owned process", () => {
     });
     try {
       const answers = on(child, "message");
-      const next = async () => (await answers.next()).value[0];
+      const next = async () => (await answers.next()).value?.[0];
       child.send({ holdsEpoch: true });
       expect([await next(), await next()]).to.deep.equal([false, true]);
       child.send({ holdsEpoch: false });

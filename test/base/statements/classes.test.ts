@@ -1,12 +1,12 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { packClasses, unpackClasses } from "../../../src/base/statements/classes.js";
 
 describe("packed ratings", () => {
-  it("packs ratings into four bits each, lowest bits first, like the contracts", () => {
+  it("packs ratings into four bits each, lowest bits first, like the contracts", async () => {
     expect(packClasses([1, 15, 0, 7])).to.equal(0x70f1n);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(15), { maxLength: 64 }), (classes) => {
         expect(unpackClasses(packClasses(classes), classes.length)).to.deep.equal(classes);
       }),

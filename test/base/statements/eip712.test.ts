@@ -1,6 +1,6 @@
 import { expect } from "chai";
 import { TypedDataEncoder, getBytes, hexlify } from "ethers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   DOMAIN_NAME,
@@ -19,7 +19,7 @@ describe("EIP-712 statements", () => {
   const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: length });
 
   for (const name of Object.keys(STATEMENTS) as StatementName[]) {
-    it(`computes the same EIP-712 digest of ${name} as ethers`, () => {
+    it(`computes the same EIP-712 digest of ${name} as ethers`, async () => {
       const fields = typedDataTypes(name)[name] ?? [];
       const values = fc.record(
         Object.fromEntries(
@@ -33,7 +33,7 @@ describe("EIP-712 statements", () => {
           ]),
         ),
       );
-      fc.assert(
+      await fc.assert(
         fc.property(
           values,
           fc.bigInt({ min: 1n, max: 1n << 64n }),

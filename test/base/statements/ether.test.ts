@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { formatEther, parseEther } from "../../../src/base/statements/ether.js";
 
@@ -14,7 +14,7 @@ describe("amounts", () => {
     ]);
   });
 
-  it("parses amounts in ETH, gwei and wei without loss", () => {
+  it("parses amounts in ETH, gwei and wei without loss", async () => {
     expect(["0.5ETH", "20 gwei", "7wei", "1.50 eth", " 0.1GWEI"].map(parseEther)).to.deep.equal([
       5n * 10n ** 17n,
       20n * 10n ** 9n,
@@ -22,7 +22,7 @@ describe("amounts", () => {
       15n * 10n ** 17n,
       10n ** 8n,
     ]);
-    fc.assert(fc.property(fc.bigInt({ min: 0n, max: 1n << 90n }), (wei) => parseEther(formatEther(wei)) === wei));
+    await fc.assert(fc.property(fc.bigInt({ min: 0n, max: 1n << 90n }), (wei) => parseEther(formatEther(wei)) === wei));
   });
 
   it("refuses an amount that is malformed, lacks a unit or has a fraction of a wei", () => {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { parseJsonObject } from "../../../src/base/statements/json.js";
 
@@ -14,8 +14,8 @@ const problemOf = (text: string): string => {
 };
 
 describe("JSON edited by hand", () => {
-  it("parses standard JSON like JSON.parse", () => {
-    fc.assert(
+  it("parses standard JSON like JSON.parse", async () => {
+    await fc.assert(
       fc.property(fc.dictionary(fc.string(), fc.jsonValue({ maxDepth: 5 })), fc.nat(4), (value, indent) => {
         const text = JSON.stringify(value, undefined, indent);
         // Characters that UTF-8 cannot encode are refused, and whole numbers beyond the precision of a number are

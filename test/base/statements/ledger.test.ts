@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 
 import { expect } from "chai";
 import { hexlify, keccak256, AbiCoder, getBytes, id } from "ethers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   DOMAIN_NAME,
@@ -125,7 +125,7 @@ describe("the ledger and the programs have the same", () => {
 
   it("definition of a scope", async () => {
     await fc.assert(
-      fc.asyncProperty(scope, async (text) => {
+      fc.property(scope, async (text) => {
         expect(await harness.isScope(text), text).to.equal(isScope(text));
       }),
       { numRuns: 300 },
@@ -144,7 +144,7 @@ describe("the ledger and the programs have the same", () => {
       fc.tuple(scope, scope).map(([a, b]): [string, string] => [a, `${a}/${b.slice(4)}`]),
     );
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         pair.filter(([a, b]) => isScope(a) && isScope(b)),
         async ([outer, inner]) => {
           expect(await harness.scopeContains(outer, inner), `${outer} ${inner}`).to.equal(scopeContains(outer, inner));

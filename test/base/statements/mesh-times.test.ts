@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   type ChainPace,
@@ -62,7 +62,7 @@ describe("the times of a mesh", () => {
     expect(namesOf({ ...SHORT, unbondingSeconds: 4 * 600 + 1_800 + 7_200 })).to.deep.equal(["unbondingSeconds"]);
   });
 
-  it("raises time parameters until they fit the chain, and never lowers them", () => {
+  it("raises time parameters until they fit the chain, and never lowers them", async () => {
     const seconds = (least = 1): fc.Arbitrary<number> => fc.integer({ min: least, max: 100_000 });
     const times: fc.Arbitrary<MeshTimes> = fc
       .record({
@@ -81,7 +81,7 @@ describe("the times of a mesh", () => {
       blockSeconds: fc.double({ min: 0, max: 60, noNaN: true }),
       finalitySeconds: fc.double({ min: 0, max: 10_000, noNaN: true }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(times, pace, (given, chain) => {
         const fitting = fittingTimes(given, chain);
         expect(namesOf(fitting, chain)).to.deep.equal([]);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 import { TIME_TOLERANCE, agreedTime } from "../../../src/ca/core/agreed-time.js";
@@ -19,25 +19,25 @@ describe("the time that members agree on", () => {
       return fc.tuple(lies, honest).map((both) => ({ n, times: both.flat() }));
     });
 
-  it("is a correct clock's own or none, whatever t - 1 members answer and however the others are delayed", () => {
+  it("is a correct clock's own or none, whatever t - 1 members answer and however the others are delayed", async () => {
     const holds = fc.property(answers("t - 1", 19_500), ({ n, times }) => {
       expect(agreedTime(TRUE_TIME, times, n)).to.be.oneOf([TRUE_TIME, undefined]);
     });
-    fc.assert(holds, { numRuns: 1_000 });
+    await fc.assert(holds, { numRuns: 1_000 });
   });
 
-  it("is within the tolerance of an honest answer or none, whatever t - 1 members answer", () => {
+  it("is within the tolerance of an honest answer or none, whatever t - 1 members answer", async () => {
     const holds = fc.property(answers("t - 1", 1_000), ({ n, times }) => {
       expect(agreedTime(0, times, n) ?? TRUE_TIME).to.be.closeTo(TRUE_TIME, TIME_TOLERANCE + 1_000);
     });
-    fc.assert(holds, { numRuns: 1_000 });
+    await fc.assert(holds, { numRuns: 1_000 });
   });
 
-  it("lies between honest answers, whatever f members answer", () => {
+  it("lies between honest answers, whatever f members answer", async () => {
     const holds = fc.property(answers("f", 10_000), ({ n, times }) => {
       expect(agreedTime(0, times, n)).to.be.closeTo(TRUE_TIME, 10_000);
     });
-    fc.assert(holds, { numRuns: 1_000 });
+    await fc.assert(holds, { numRuns: 1_000 });
   });
 
   it("allows 20 s between answers, and between an answer and the clock", () => {

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { type CborValue, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import {
@@ -55,7 +55,7 @@ describe("compact certificate", () => {
     expect(issue().length).to.be.at.most(240);
   });
 
-  it("round-trips the fields of a compact certificate", () => {
+  it("round-trips the fields of a compact certificate", async () => {
     const fields = fc.record({
       notBefore: fc.nat(2 ** 31 - 1),
       expires: fc.integer({ min: 2 ** 31, max: 2 ** 33 }),
@@ -66,7 +66,7 @@ describe("compact certificate", () => {
       index: fc.maxSafeInteger().filter((index) => index >= 0),
       deviceClass: fc.nat(255),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fields, (fields) => {
         expect(decodeCertificatePayload(certificatePayload(fields))).to.deep.equal(fields);
       }),

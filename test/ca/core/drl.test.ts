@@ -1,6 +1,6 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   type DrlProof,
@@ -37,13 +37,13 @@ function plainRoot(words: number, word: (position: number) => Uint8Array): Uint8
 const bytes32 = fc.uint8Array({ minLength: 32, maxLength: 32 });
 
 describe("tree of the revocation list", () => {
-  it("keeps the Merkle root and proofs of the revocation list correct as it changes and grows", () => {
+  it("keeps the Merkle root and proofs of the revocation list correct as it changes and grows", async () => {
     const step = fc.record({
       grow: fc.nat(90),
       position: fc.nat(),
       word: fc.oneof(bytes32, fc.constant(new Uint8Array(32))),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 8 }), (steps) => {
         const tree = new DrlTree(1);
         const words = new Map<number, Uint8Array>();

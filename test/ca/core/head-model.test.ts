@@ -5,7 +5,7 @@
  */
 import { ed25519 } from "@noble/curves/ed25519.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { Refusal } from "../../../src/base/encoding/refusal.js";
 import type { SignatureChecks } from "../../../src/base/encoding/signatures.js";
@@ -200,7 +200,7 @@ class World {
 describe("a verifier among offline neighbours", () => {
   it("accepts each neighbour that it can know to be clear, and never forgets a revocation", async () => {
     const counts = new Map<string, number>();
-    const run = fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), async (steps) => {
+    const run = fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), async (steps) => {
       const world = new World(counts);
       for (const next of steps) await world.take(next);
     });

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { type IssuedRecord, isChainWhole } from "../../../src/ca/core/claims.js";
 import { claimEntry, claimOf } from "../../../src/ca/record/entries.js";
@@ -21,7 +21,7 @@ function inheritedSerials(
 }
 
 describe("used serials in a handover", () => {
-  it("inherits every serial that a quorum signed, whichever f members fail to report it", () => {
+  it("inherits every serial that a quorum signed, whichever f members fail to report it", async () => {
     const committees = fc.constantFrom(4, 7, 10, 16, 32).chain((n) =>
       fc.record({
         n: fc.constant(n),
@@ -29,7 +29,7 @@ describe("used serials in a handover", () => {
         faulty: fc.shuffledSubarray([...Array(n).keys()], { minLength: quorumOf(n).f, maxLength: quorumOf(n).f }),
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(committees, ({ n, signers, faulty }) => {
         const { f } = quorumOf(n);
         const honest = [...Array(n).keys()].filter((member) => !faulty.includes(member));
@@ -46,10 +46,10 @@ describe("used serials in a handover", () => {
     expect(inheritedSerials(reports, f)).to.deep.equal([record(1, 1)]);
   });
 
-  it("inherits exactly the serials that more than f members report, in any order", () => {
+  it("inherits exactly the serials that more than f members report, in any order", async () => {
     const one = fc.record({ index: fc.integer({ min: 1, max: 6 }), byte: fc.integer({ min: 1, max: 2 }) });
     const reports = fc.array(fc.array(one, { maxLength: 30 }), { minLength: 1, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(reports, fc.integer({ min: 0, max: 3 }), (drawn, f) => {
         const names = drawn.map((report) => new Set(report.map(({ index }) => `${index}`)));
         const expected = [...new Set(names.flatMap((report) => [...report]))].filter(
@@ -67,7 +67,7 @@ describe("used serials in a handover", () => {
     expect(inheritedSerials(reports, 2)).to.deep.equal([record(1, 1)]);
   });
 
-  it("lets no later committee sign a device's rival request for a serial, whatever f members of each report", () => {
+  it("lets no later committee sign a device's rival request for a serial, whatever f members of each report", async () => {
     const { n, t, f } = quorumOf(7);
     const [SIGNED, RIVAL] = [2, 1];
     const honest = Array.from({ length: n - f }, (_, i) => i);
@@ -81,7 +81,7 @@ describe("used serials in a handover", () => {
       minLength: 1,
       maxLength: 3,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(handovers, (all) => {
         let held: (number | undefined)[] = honest.map((i) => (i < t - f ? SIGNED : RIVAL));
         for (const members of all) {

@@ -1,6 +1,6 @@
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   type ManifestEntry,
@@ -33,8 +33,8 @@ function makeTree(count: number): { entries: ManifestEntry[]; tree: ManifestTree
 }
 
 describe("manifest", () => {
-  it("has root and paths as defined, for any number of devices", () => {
-    fc.assert(
+  it("has root and paths as defined, for any number of devices", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 70 }), fc.nat(), (count, at) => {
         const { entries, tree } = makeTree(count);
         const leaves = entries.map(manifestLeaf);
@@ -47,7 +47,7 @@ describe("manifest", () => {
     );
   });
 
-  it("gives the same result with and without cached nodes, also for altered paths", () => {
+  it("gives the same result with and without cached nodes, also for altered paths", async () => {
     const { entries, tree } = makeTree(23);
     const proofAt = (position: number) => ({ root: tree.root(), base: BASE, count: 23, path: tree.path(position) });
     const nodes = new ManifestNodes();
@@ -60,7 +60,7 @@ describe("manifest", () => {
       }
     };
     for (const position of [0, 7, 22, 13]) checkManifest(entries[position] as ManifestEntry, proofAt(position), nodes);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat({ max: 22 }), fc.nat(), fc.nat({ max: 3 }), (position, at, flip) => {
         const path = tree.path(position);
         path[at % path.length] = (path[at % path.length] as number) ^ flip;

@@ -1,6 +1,6 @@
 /** Long lifetimes: every certificate that members sign is on the list of its revoked device, and that list is small. */
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { certificateSerial } from "../../../src/ca/core/certificate.js";
 import { crlEntries, isX509Offered, keepsSerials, serialsPerDevice } from "../../../src/ca/core/crl.js";
@@ -40,9 +40,9 @@ describe("long periods", () => {
     expect(keepsSerials(YEAR, brief, HOURLY)).to.equal(true);
   });
 
-  it("list each unexpired certificate of a revoked device once, whatever its lifetime", () => {
+  it("list each unexpired certificate of a revoked device once, whatever its lifetime", async () => {
     const share = fc.integer({ min: 0, max: 100 }).map((percent) => percent / 100);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(DAILY, HOURLY),
         fc.nat(400 * DAY),

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { ManifestTree, manifestLeaf } from "../../../src/ca/core/manifest.js";
 import {
@@ -65,7 +65,7 @@ describe("a device's request to be revoked", () => {
 
   it("refuses a revocation request with any byte changed, removed or added", async () => {
     const encoded = await signDeviceRevocation({ ...fields, subject: enrolment }, holder, externalAad);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(encoded.length - 1), fc.integer({ min: 1, max: 255 }), (position, change) => {
         const changed = encoded.slice();
         changed[position] = (changed[position] as number) ^ change;

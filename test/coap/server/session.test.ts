@@ -2,7 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { CoapError } from "../../../src/coap/server/resource.js";
 import { CoapSession } from "../../../src/coap/server/session.js";
@@ -110,26 +110,22 @@ describe("a CoAP session", () => {
 
   it("transfers bodies of any length in blocks of any size, and executes the request once", async () => {
     await fc.assert(
-      fc.asyncProperty(
-        fc.uint8Array({ minLength: 1, maxLength: LIMIT, size: "max" }),
-        fc.nat(6),
-        async (body, exponent) => {
-          const [own, size] = [new Peer(), 16 << exponent];
-          let answer!: CoapMessage;
-          for (let number = 0; number * size < body.length; number++) {
-            const more = (number + 1) * size < body.length;
-            answer = await own.ask([block1(number, more, size)], body.subarray(number * size, (number + 1) * size));
-            expect(answer.code).to.equal(more ? CODE.continue : CODE.changed);
-            expect(blockOf(valueOf(answer, OPTION.block1) ?? -1)).to.deep.equal({ number, more, size });
-          }
-          const parts = [answer.payload];
-          while (blockOf(valueOf(answer, OPTION.block2) ?? 0).more)
-            parts.push((answer = await own.ask([block2(parts.length, size)])).payload);
-          expect(Buffer.concat(parts).equals(body)).to.equal(true);
-          expect(parts.length).to.equal(Math.ceil(body.length / size));
-          expect(own.bodies).to.have.length(1);
-        },
-      ),
+      fc.property(fc.uint8Array({ minLength: 1, maxLength: LIMIT, size: "max" }), fc.nat(6), async (body, exponent) => {
+        const [own, size] = [new Peer(), 16 << exponent];
+        let answer!: CoapMessage;
+        for (let number = 0; number * size < body.length; number++) {
+          const more = (number + 1) * size < body.length;
+          answer = await own.ask([block1(number, more, size)], body.subarray(number * size, (number + 1) * size));
+          expect(answer.code).to.equal(more ? CODE.continue : CODE.changed);
+          expect(blockOf(valueOf(answer, OPTION.block1) ?? -1)).to.deep.equal({ number, more, size });
+        }
+        const parts = [answer.payload];
+        while (blockOf(valueOf(answer, OPTION.block2) ?? 0).more)
+          parts.push((answer = await own.ask([block2(parts.length, size)])).payload);
+        expect(Buffer.concat(parts).equals(body)).to.equal(true);
+        expect(parts.length).to.equal(Math.ceil(body.length / size));
+        expect(own.bodies).to.have.length(1);
+      }),
       {
         numRuns: 30,
         examples: [
@@ -273,7 +269,7 @@ describe("a CoAP session", () => {
   it("has no fault and at most one answer for any options", async () => {
     const option = fc.tuple(fc.constantFrom(...Object.values(OPTION)), fc.uint8Array({ maxLength: 4 }));
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(option, { maxLength: 3 }),
         fc.constantFrom(NOTHING, full),
         fc.constantFrom(1, 2, 9),

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { type Measures, lowerMedian, qualitiesOf, qualityOf } from "../../../src/committee/core/quality.js";
 
@@ -42,10 +42,10 @@ describe("the quality of a candidate", () => {
     expect(qualityOf({ asked: 3, answered: 0, latencies: [], works: [] }, 20)).to.equal(0);
   });
 
-  it("never lowers a candidate's quality for more or faster responses", () => {
+  it("never lowers a candidate's quality for more or faster responses", async () => {
     const milliseconds = fc.integer({ min: 0, max: 6_000 });
     const measured = fc.record({ asked: fc.integer({ min: 1, max: 20 }), latency: milliseconds, work: milliseconds });
-    fc.assert(
+    await fc.assert(
       fc.property(measured, fc.nat(19), milliseconds, fc.integer({ min: 0, max: 500 }), (one, less, later, usual) => {
         const of = (answered: number, latency: number, work: number): number =>
           qualityOf({ asked: one.asked, answered, latencies: [latency], works: [work] }, usual);

@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { VoteStore, type VoteStoreOptions } from "../../../src/committee/core/votes.js";
 
@@ -23,8 +23,8 @@ function book(changes: Partial<VoteStoreOptions> = {}): VoteStore {
 }
 
 describe("the store of votes", () => {
-  it("completes a signature at the threshold, in any order of votes", () => {
-    fc.assert(
+  it("completes a signature at the threshold, in any order of votes", async () => {
+    await fc.assert(
       fc.property(fc.shuffledSubarray([1, 2, 3, 4, 5, 6, 7], { minLength: 5 }), (order) => {
         const votes = book();
         votes.propose("head:1", message);
@@ -47,8 +47,8 @@ describe("the store of votes", () => {
     expect(verified).to.equal(0);
   });
 
-  it("completes a signature despite forged votes for any seats", () => {
-    fc.assert(
+  it("completes a signature despite forged votes for any seats", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ seat: fc.integer({ min: 1, max: 7 }), forged: fc.boolean() }), { maxLength: 30 }),
         (sent) => {

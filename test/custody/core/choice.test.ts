@@ -1,6 +1,6 @@
 /** The custodians of a new key: trusted ones first, spread over operators and regions, and never one below a floor. */
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { type Candidate, type ChoiceInputs, chooseCustodians } from "../../../src/custody/core/choice.js";
 import { BANDWIDTH_FLOOR } from "../../../src/custody/core/selection.js";
@@ -86,7 +86,7 @@ describe("the choice of custodians for a new key", () => {
     expect(fewer.concentration).to.equal(2);
   });
 
-  it("has as many custodians as asked for whenever enough are above the floors, in any order of the candidates", () => {
+  it("has as many custodians as asked for whenever enough are above the floors, in any order of the candidates", async () => {
     const property = fc.property(
       fc.array(candidate, { maxLength: 12 }),
       fc.integer({ min: 3, max: 7 }),
@@ -104,6 +104,6 @@ describe("the choice of custodians for a new key", () => {
         expect(choose(all.toReversed(), { count, threshold })).to.deep.equal(result);
       },
     );
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 });

@@ -1,6 +1,6 @@
 /** Which changes of a customer's key records members sign. */
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { type CborValue, decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import {
@@ -50,8 +50,8 @@ describe("the tree over a customer's key records", () => {
     digest: fc.uint8Array({ minLength: 32, maxLength: 32 }),
   });
 
-  it("has one root for the same entries, in whatever order they came", () => {
-    fc.assert(
+  it("has one root for the same entries, in whatever order they came", async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(entry, { selector: ({ keyId }) => hex(keyId), maxLength: 20 }), (entries) => {
         const turned = KeyTree.of(entries.toReversed());
         expect(hex(KeyTree.of(entries).root)).to.equal(hex(turned.root));
@@ -60,8 +60,8 @@ describe("the tree over a customer's key records", () => {
     );
   });
 
-  it("shows in a proof for one key the root before and after a change of that key", () => {
-    fc.assert(
+  it("shows in a proof for one key the root before and after a change of that key", async () => {
+    await fc.assert(
       fc.property(fc.array(entry, { maxLength: 20 }), entry, (entries, changed) => {
         const tree = KeyTree.of(entries);
         const shown = KeyTree.shown(changed.keyId, tree.prove(changed.keyId));

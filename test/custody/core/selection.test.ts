@@ -1,6 +1,6 @@
 /** The custodians that an operation asks, compared with all possible sets. */
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   BANDWIDTH_FLOOR,
@@ -33,7 +33,7 @@ function subsets(count: number): number[][] {
 }
 
 describe("the selection of custodians for an operation", () => {
-  it("selects the smallest of the fastest sets of sufficiently trusted custodians", () => {
+  it("selects the smallest of the fastest sets of sufficiently trusted custodians", async () => {
     const property = fc.property(
       fc.array(custodian, { minLength: 1, maxLength: 7 }),
       fc.integer({ min: 1, max: 8 }),
@@ -58,7 +58,7 @@ describe("the selection of custodians for an operation", () => {
         expect(set.length).to.equal(Math.min(...asFast.map((one) => one.length)));
       },
     );
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
   it("asks custodians with too little trust or bandwidth only as a last resort", () => {

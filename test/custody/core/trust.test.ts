@@ -1,6 +1,6 @@
 /** Scores of custodians: what an observer, a liar and a cluster of liars can change, for any observations. */
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   NEWCOMER,
@@ -79,8 +79,8 @@ describe("trust in custodians", () => {
     expect(score("a", [old])).to.be.within(NEWCOMER.plain - 0.01, NEWCOMER.plain + 0.01);
   });
 
-  it("computes a trust score from 0 to 1 that is independent of the observations' order", () => {
-    fc.assert(
+  it("computes a trust score from 0 to 1 that is independent of the observations' order", async () => {
+    await fc.assert(
       fc.property(anything, fc.dictionary(party, fc.double({ min: 0, max: 1e12, noNaN: true })), (all, seeds) => {
         const unique = [...new Map(all.map((one) => [`${one.by}/${one.of}`, one])).values()];
         const value = score("a", unique, seeds);
@@ -95,9 +95,9 @@ describe("trust in custodians", () => {
     expect(score("a", [seen, after("b", "a", times(9, answered))], { b: 1 })).to.equal(NEWCOMER.plain);
   });
 
-  it("ignores the opinions of parties without a stake or an attestation", () => {
+  it("ignores the opinions of parties without a stake or an attestation", async () => {
     const cluster = fc.array(observationBy(fc.constantFrom("d", "e", "f")), { maxLength: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(anything, cluster, party, (all, lies, of) => {
         const honest = all.filter(({ by }) => !["d", "e", "f"].includes(by));
         const seeds = { a: 1, b: 2, c: 3 };
@@ -106,12 +106,12 @@ describe("trust in custodians", () => {
     );
   });
 
-  it("limits the influence of an isolated colluding group to its share of the stake", () => {
+  it("limits the influence of an isolated colluding group to its share of the stake", async () => {
     const lies = fc.array(observationBy(fc.constantFrom("e", "f")), { maxLength: 20 });
     const honest = ["a", "b", "c"].flatMap((by) =>
       ["a", "b", "c"].filter((of) => of !== by).map((of) => after(by, of, times(50, answered))),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(lies, fc.double({ min: 0.01, max: 0.5, noNaN: true }), (told, share) => {
         const seeds = { a: (1 - share) / 3, b: (1 - share) / 3, c: (1 - share) / 3, e: share / 2, f: share / 2 };
         // Between 0 and 1, an opinion moves a score by at most its weight.
@@ -122,12 +122,12 @@ describe("trust in custodians", () => {
     );
   });
 
-  it("keeps a trust score within the honest opinions if a minority of staked parties lies", () => {
+  it("keeps a trust score within the honest opinions if a minority of staked parties lies", async () => {
     const seeds = { b: 1, c: 1, d: 1, e: 1, f: 1 };
     const honest = ["b", "c", "d"].map((by, i) => after(by, "a", times(40 + 20 * i, answered)));
     const values = honest.map((one) => score("a", [one], { [one.by]: 1 }));
     const lies = fc.tuple(observationBy(fc.constant("e")), observationBy(fc.constant("f")));
-    fc.assert(
+    await fc.assert(
       fc.property(lies, (told) => {
         const about = told.map((one) => ({ ...one, of: "a" }));
         expect(score("a", [...honest, ...about], seeds)).to.be.within(Math.min(...values), Math.max(...values));

@@ -126,7 +126,7 @@ describe("the usages of a device's certificate", () => {
     const strict = own.protect(createServer());
     const sessions = new Map<string, Buffer>();
     lenient.on("newSession", (id: Buffer, data: Buffer, done: () => void) => (sessions.set(id.join(), data), done()));
-    strict.on("resumeSession", (id, done) => done(null, sessions.get(id.join()) ?? null));
+    strict.on("resumeSession", (id, done) => done(null, sessions.get(id.join())));
     const options = { ...(await shown()), maxVersion: "TLSv1.2" } as const;
     const { session } = await verdict(lenient, { ...options, ...(await listen(lenient)) });
     const second = await verdict(strict, { ...options, ...(await listen(strict)), session });

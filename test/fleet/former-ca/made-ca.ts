@@ -1,11 +1,13 @@
 /** A CA of other software, with real signatures. */
-import { type KeyObject, type KeyPairKeyObjectResult, constants, generateKeyPairSync, sign } from "node:crypto";
+import { type KeyObject, constants, generateKeyPairSync, sign } from "node:crypto";
 
 import { DER, der, derBitString, derInteger, derOid, derSequence, derTime } from "../../../src/base/encoding/der.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 
 export const NOW = 1_800_000_000;
 export const DAY = 86_400;
+
+export type KeyPair = Readonly<Record<"publicKey" | "privateKey", KeyObject>>;
 
 export const KEY_PAIRS = {
   rsa: () => generateKeyPairSync("rsa", { modulusLength: 2_048 }),
@@ -44,7 +46,7 @@ export interface Fields {
 
 export class MadeCa {
   readonly certificate: string;
-  readonly #keys: KeyPairKeyObjectResult;
+  readonly #keys: KeyPair;
   readonly #name: Uint8Array;
   readonly #revoked: Uint8Array[] = [];
   #issued = 0;

@@ -24,10 +24,10 @@ import { planBatch, provisionPlanned } from "../../../src/registrar/batch-plan.j
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { errorOf } from "../../errors.js";
 import { expectRefused, read, sourceOf } from "../inventory/lists.js";
-import { type Fields, KEY_PAIRS, MadeCa, NOW, extension } from "./made-ca.js";
+import { type Fields, KEY_PAIRS, type KeyPair, MadeCa, NOW, extension } from "./made-ca.js";
 
 describe("the certificates of a former CA", () => {
-  let pairs: ReturnType<typeof KEY_PAIRS.rsa>[];
+  let pairs: KeyPair[];
   let folder: string;
   let ca: MadeCa;
   before(() => {

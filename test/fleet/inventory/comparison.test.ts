@@ -3,7 +3,7 @@ import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { NO_KEY } from "../../../src/ca/core/first-boot.js";
@@ -91,7 +91,7 @@ describe("a list that comes back", () => {
       const change = { index: batch.facts.base, serialNumber: "C", column: "site", from: "Rome", to: "Milan" };
       expect([matchedBy, changes]).to.deep.equal(["serial", [change]]);
       await fc.assert(
-        fc.asyncProperty(fc.shuffledSubarray([milan, A, B], { minLength: 3 }), async (rows) => {
+        fc.property(fc.shuffledSubarray([milan, A, B], { minLength: 3 }), async (rows) => {
           expect((await replace(batch, table(...rows))).changedCells).to.equal(0);
           expect(await rowsOf(batch)).to.deep.equal([milan, A, B]);
         }),

@@ -2,7 +2,7 @@ import { createCipheriv, createHash, createHmac, hkdfSync, randomBytes } from "n
 
 import { gcmsiv } from "@noble/ciphers/aes.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import {
   CHUNK_LENGTH,
@@ -106,7 +106,7 @@ describe("seal and open", () => {
 
   it("return every message, in memory and in chunks, with the same bytes each time", async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.uint8Array({ maxLength: 300 }),
         fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1, maxLength: 4 }),
         async (message, sizes) => {

@@ -1,7 +1,7 @@
 import { hkdfSync, randomBytes } from "node:crypto";
 
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { combine } from "shamir-secret-sharing";
 
 import { hkdf, hmac } from "../../../src/base/runtime/kdf.js";
@@ -146,7 +146,7 @@ describe("splitting and joining", () => {
 
   it("reconstructs the same seed from any threshold of shards, in both sharing schemes", async () => {
     await fc.assert(
-      fc.asyncProperty(sharings, fc.infiniteStream(fc.nat()), async (sharing, numbers) => {
+      fc.property(sharings, fc.iterator(fc.nat()), async (sharing, numbers) => {
         const pieces = await splitStream(randomBytes(streamLength(sharing)), sharing);
         expect(pieces.length).to.equal(sharing.shards);
         const all = pieces.map((piece, index) => [index, piece] as const);

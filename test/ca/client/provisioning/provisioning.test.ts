@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { decodeProvisioning, encodeProvisioning } from "../../../../src/ca/client/provisioning/provisioning.js";
 import { SwarmkeepError } from "../../../../src/base/runtime/errors.js";
@@ -75,8 +75,8 @@ describe("a provisioning file", () => {
     expect(fieldOfError(changed("path", ["11"]))).to.equal("path.0");
   });
 
-  it("refuses arbitrary text as a provisioning file with a typed error", () => {
-    fc.assert(
+  it("refuses arbitrary text as a provisioning file with a typed error", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.string(), fc.json()), (text) => {
         expect(fieldOfError(text)).to.not.equal(undefined);
       }),

@@ -1,7 +1,7 @@
 /** The rules for own names: their texts, their grants, and the names of servers and devices. */
 import { expect } from "chai";
 import { Result } from "ethers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { Refusal } from "../../../../src/base/encoding/refusal.js";
 import { checkedNameSpace, covers } from "../../../../src/base/encoding/x509/name-spaces.js";
@@ -171,7 +171,7 @@ describe("grants of names", () => {
     expect([taken.every(isFree("B", 99)), taken.every(isFree("A", 100))]).to.deep.equal([true, true]);
   });
 
-  it("never gives two registrars valid certificates for one host, even if their grants overlap", () => {
+  it("never gives two registrars valid certificates for one host, even if their grants overlap", async () => {
     const spaces = ["example.test", "a.example.test", "b.a.example.test", "10.0.0.0/8", "10.0.0.0/24", "10.0.0.1/32"];
     // For each host, the names that TLS software matches with it.
     const hosts = [["a.example.test", "*.example.test"], ["b.a.example.test", "*.a.example.test"], ["10.0.0.1"]];
@@ -187,7 +187,7 @@ describe("grants of names", () => {
     };
     const given = fc.array(grant, { minLength: 2, maxLength: 5 });
     const property = fc.property(given, fc.nat(6), fc.nat(1), fc.nat(2), fc.constantFrom(...hosts), isExclusive);
-    fc.assert(property, { numRuns: 2_000, seed: 1 });
+    await fc.assert(property, { numRuns: 2_000, seed: 1 });
     expect(shared, "names that changed their registrar").to.be.above(10);
   });
 });

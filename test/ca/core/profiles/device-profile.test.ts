@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { MAXIMUM_X509_LENGTH } from "../../../../src/base/encoding/x509/x509.js";
@@ -108,7 +108,7 @@ describe("a device's profile", () => {
     expect(Object.values(KEYS).map(bitsOf)).to.deep.equal([0b1100_0000, 0b1100_1000, 0b1100_1000, 0b1111_0000]);
   });
 
-  it("keeps any cell as text in its own attribute, in a certificate and a twin that verifiers accept", () => {
+  it("keeps any cell as text in its own attribute, in a certificate and a twin that verifiers accept", async () => {
     const HOSTILE = [
       ...',+"\\/;<># \0\n\uff1d\uff0c\u0338\u0301\u202e語😀',
       "OU=",
@@ -146,7 +146,7 @@ describe("a device's profile", () => {
       expect(subjectAltName.split(", URI:")).to.have.length(2 + profile.uris.length);
       attributes += profile.subject.length;
     });
-    fc.assert(property, { numRuns: IS_LONG_RUN ? 5_000 : 80, seed: 1 });
+    await fc.assert(property, { numRuns: IS_LONG_RUN ? 5_000 : 80, seed: 1 });
     expect(attributes).to.be.above(80);
   });
 

@@ -1,6 +1,6 @@
 /** The changes from which a device rebuilds a revocation list. */
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { Refusal } from "../../../../src/base/encoding/refusal.js";
 import { nativeSha256 } from "../../../../src/base/runtime/sha256.js";
@@ -34,7 +34,7 @@ function list(number: number, serials: readonly number[], held = -1): Uint8Array
 describe("the changes of a revocation list", () => {
   it("rebuild the newest list from each earlier one, whichever entries come, go, move or change", async () => {
     const versions = fc.array(fc.tuple(fc.shuffledSubarray(range(8)), fc.nat(8)), { minLength: 2, maxLength: 5 });
-    const property = fc.asyncProperty(versions, async (all) => {
+    const property = fc.property(versions, async (all) => {
       const lists = all.map(([serials, held], i) => list(i, serials.toSpliced(3, 0, ...range(50, 100)), held));
       const histories: ListHistory[] = [];
       for (const one of lists) histories.push(await historyOf(one, histories.at(-1)));

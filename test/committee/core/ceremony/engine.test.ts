@@ -1,6 +1,6 @@
 import { ed25519 } from "@noble/curves/ed25519.js";
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import { nobleBls } from "../../../../src/base/crypto/bls.js";
 import { aggregateShares, FrostNonces } from "../../../../src/base/crypto/frost.js";
@@ -64,9 +64,9 @@ function expectWorkingKeys(world: World, n: number): void {
 
 describe("key ceremony, simulated", () => {
   for (const n of [4, 7]) {
-    it(`${n} honest members get working keys, whatever the order of events and wherever they are restarted`, () => {
+    it(`${n} honest members get working keys, whatever the order of events and wherever they are restarted`, async () => {
       const runs = fc.record({ seed: fc.string(), crashes: fc.constantFrom(0, 20, 50) });
-      fc.assert(
+      await fc.assert(
         fc.property(runs, ({ seed, crashes }) => {
           const world = finish({ n, behaviours: behaviours(n), seed, crashes });
           expectWorkingKeys(world, n);
@@ -102,8 +102,8 @@ describe("key ceremony, simulated", () => {
     ["small-order", undefined],
   ];
   for (const [cheat, offence] of cheats) {
-    it(`${cheat}: only the offender is identified, and the others finish with working keys`, () => {
-      fc.assert(
+    it(`${cheat}: only the offender is identified, and the others finish with working keys`, async () => {
+      await fc.assert(
         fc.property(fc.nat(3), fc.string(), (index, seed) => {
           const world = finish({ n: 4, behaviours: behaviours(4, { [index]: cheat }), seed, crashes: 10 });
           const named = offence === undefined ? [] : [{ account: accountOf(index), offence }];
@@ -273,7 +273,7 @@ describe("key ceremony, simulated", () => {
     stops([{ ...(events[0] as (typeof events)[0]), threshold: 2 } as (typeof events)[0]], "sizes");
   });
 
-  it("a stored state is decoded as encoded, and 10,000 hostile ones are refused", () => {
+  it("a stored state is decoded as encoded, and 10,000 hostile ones are refused", async () => {
     const held = {
       seat: 3,
       outcomeHash: new Uint8Array(32),
@@ -294,7 +294,7 @@ describe("key ceremony, simulated", () => {
       fc.uint8Array({ maxLength: 64 }),
       fc.json().map((text) => new TextEncoder().encode(text)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(junk, (bytes) => {
         try {
           decodeState(bytes);

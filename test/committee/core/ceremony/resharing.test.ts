@@ -1,5 +1,5 @@
 import { expect } from "chai";
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 import type { GroupKeys } from "../../../../src/base/crypto/outcome.js";
 import { combinePartials } from "../../../../src/base/crypto/threshold-bls.js";
@@ -90,8 +90,8 @@ describe("resharing, simulated", () => {
     }
   });
 
-  it("succeeds with f of the old and f of the new committee unavailable from the start", () => {
-    fc.assert(
+  it("succeeds with f of the old and f of the new committee unavailable from the start", async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.nat(3), fc.nat(3), (seed, old, young) => {
         const before = generate(4, seed);
         const world = reshare(before, {

@@ -251,8 +251,9 @@ describe("the daemon of a fleet's shards", () => {
       ["shards", "invalidate", "--fleet", "1", "--version", "1"],
       ["fleet", "provision", "more", "--identity-keys", "1", "--scope", "geo:u33d"],
     ];
+    const turns = await world.turns(2);
     const [other, ...outcomes] = await Promise.all([
-      serve(await world.turns(2), 1, { ...SMALL, fleetId: 2 }),
+      serve(turns, 1, { ...SMALL, fleetId: 2 }),
       ...commands.map((words) => swarmkeep([...words, "--data", world.path])),
     ]);
     expect(await readdir(join(writing, "..")), "its unfinished file stays").to.include(".run.json.0123456789ab.tmp");
