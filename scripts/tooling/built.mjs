@@ -3,6 +3,8 @@ import { execSync } from "node:child_process";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 
+import "./node-version.mjs";
+
 /** The build writes these in this order, so one that was interrupted leaves the pages missing or older. */
 const [PROGRAM, PAGES] = ["dist/src/cli/main.js", "dist/pages/index.html"];
 const FOLDERS = ["src", "contracts", "deploy/modules", "deploy/compiled"];

@@ -24,7 +24,7 @@ export default defineConfig({
     outDir: path("dist"),
     emptyOutDir: false,
     copyPublicDir: false,
-    target: "node20",
+    target: "node26",
     // Licence texts of the bundled packages (MIT, Apache-2.0).
     license: { fileName: "licenses.md" },
     rolldownOptions: {

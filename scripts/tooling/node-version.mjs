@@ -1,11 +1,14 @@
-// Reports immediately, in one sentence, that the tools need a newer Node. Their own messages are longer and appear
-// later.
-import { TOOLS_NODE, runsTools } from "./tools-node.mjs";
+// Exits with one sentence if Node is older than `engines` allows. The tools' own messages are longer and appear later.
+// Old versions have to parse this file.
+import { readFileSync } from "node:fs";
 
-if (!runsTools(process.versions.node)) {
+const { engines } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
+const oldest = Number.parseInt(engines.node.replace(">=", ""), 10);
+
+if (Number.parseInt(process.versions.node, 10) < oldest) {
   process.stderr.write(
-    `error: Swarmkeep is built with ${TOOLS_NODE}, and this is ${process.versions.node}: ` +
-      "on Linux x64 run `npm ci`, which installs one; elsewhere install it from nodejs.org\n",
+    `error: Swarmkeep is built with Node ${oldest} or newer, but this is ${process.versions.node}: ` +
+      "install a newer version from nodejs.org, and run `npm ci` again\n",
   );
-  process.exitCode = 3;
+  process.exit(3);
 }

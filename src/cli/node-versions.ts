@@ -1,9 +1,22 @@
 /** The supported versions of Node, which `engines` of package.json and the README name too. Old versions have to parse this file. */
 
-export const SUPPORTED_NODE = "Node 20 from 20.19, 22 from 22.18, or 24.3 and newer";
+const OLDEST_MAJOR = 26;
+/** Exit code for problems of the environment (src/base/runtime/errors.ts). */
+const ENVIRONMENT = 3;
 
-/** @param version such as `22.18.0` */
+export const SUPPORTED_NODE = `Node ${OLDEST_MAJOR} or newer`;
+
+/** @param version such as `26.0.0` */
 export function isSupportedNode(version: string): boolean {
-  const [major = 0, minor = 0] = version.split(".").map(Number);
-  return (major === 20 && minor >= 19) || (major === 22 && minor >= 18) || (major === 24 && minor >= 3) || major > 24;
+  return Number.parseInt(version, 10) >= OLDEST_MAJOR;
+}
+
+/** Exits with an error on an old Node. A command calls this before it imports code that such a Node cannot load. */
+export function exitOnOldNode(): void {
+  const { node: version } = process.versions;
+  if (isSupportedNode(version)) return;
+  process.stderr.write(
+    `error: swarmkeep needs ${SUPPORTED_NODE}, but this is ${version}: install a newer version from nodejs.org\n`,
+  );
+  process.exit(ENVIRONMENT);
 }

@@ -29,8 +29,7 @@ function hashesIn(folder: string): Record<string, string> {
 function cloneInto(home: string): string {
   const clone = join(home, "other site", "sources");
   output("git", ["clone", "--quiet", "--depth=1", `file://${CHECKOUT}`, clone]);
-  for (const path of ["node_modules", "scripts/tooling/node/node_modules"].filter((one) => existsSync(one)))
-    output("cp", ["--recursive", path, join(clone, path)]);
+  output("cp", ["--recursive", "node_modules", join(clone, "node_modules")]);
   // On the other site's date, the certificates of the registries would have expired.
   mkdirSync(join(clone, "cache/packages"), { recursive: true });
   const downloads = readdirSync(CACHE).filter((file) => /\.(tgz|whl)$|^lite-sources$/.test(file));

@@ -1,7 +1,7 @@
 /**
- * The installed package, outside the checkout, with the machine's Node (20 in CI) and with the one that runs the
- * tests. The long run builds it from a git address: as a project's dependency, and as the tarball for the other tests.
- * That installs all tools of development several times, so the short run packs the checkout's build.
+ * The installed package, outside the checkout. The long run builds it from a git address: as a project's dependency,
+ * and as the tarball for the other tests. That installs all tools of development several times, so the short run packs
+ * the checkout's build.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -23,10 +23,10 @@ import { packBuild } from "./built-package.js";
 import { missingTargets } from "./targets.js";
 
 const CHECKOUT = fileURLToPath(new URL("../../", import.meta.url));
-const SYSTEM_PATH = (process.env["PATH"] ?? "").split(delimiter).filter((folder) => !folder.includes("node_modules"));
-/** Folders to search for programs, the first one with the required Node. */
-const OLDER = SYSTEM_PATH;
-const NEWER = [dirname(process.execPath), ...SYSTEM_PATH];
+/** Folders to search for programs: that of the running Node, and none of this checkout. */
+const SYSTEM_PATH = [dirname(process.execPath), ...(process.env["PATH"] ?? "").split(delimiter)].filter(
+  (folder) => !folder.includes("node_modules"),
+);
 const INSTALL = "npm install --no-audit --no-fund --prefer-offline --loglevel=error";
 
 interface Outcome {
@@ -45,7 +45,7 @@ function start(line: string, cwd: string, path: readonly string[]): ChildProcess
   return child;
 }
 
-async function outcomeOf(line: string, cwd: string, path: readonly string[]): Promise<Outcome> {
+async function outcomeOf(line: string, cwd: string, path = SYSTEM_PATH): Promise<Outcome> {
   const child = start(line, cwd, path);
   let [stdout, stderr] = ["", ""];
   child.stdout?.on("data", (part: Buffer) => (stdout += part.toString()));
@@ -58,7 +58,7 @@ async function outcomeOf(line: string, cwd: string, path: readonly string[]): Pr
  * Returns the output of a command.
  * @throws Error with the complete output if the exit code is not 0
  */
-async function run(line: string, cwd: string, path: readonly string[]): Promise<string> {
+async function run(line: string, cwd: string, path = SYSTEM_PATH): Promise<string> {
   const { code, stdout, stderr } = await outcomeOf(line, cwd, path);
   if (code !== 0) throw new Error(`${line} ended with ${code}:\n${stdout}\n${stderr}`);
   return stdout.trim();
@@ -76,13 +76,13 @@ const programs = (folder: string): string => join(folder, "node_modules", ".bin"
 /** Creates a repository with the current files of this checkout. */
 async function repository(): Promise<string> {
   const folder = join(await scratchFolder(), "swarmkeep");
-  const listed = await run("git ls-files --cached --others --exclude-standard", CHECKOUT, OLDER);
+  const listed = await run("git ls-files --cached --others --exclude-standard", CHECKOUT);
   for (const name of listed.split("\n").filter((one) => existsSync(join(CHECKOUT, one)))) {
     cpSync(join(CHECKOUT, name), join(folder, name));
   }
-  await run("git init -q", folder, OLDER);
-  await run("git add -A", folder, OLDER);
-  await run("git -c user.name=test -c user.email=test@example.com commit -qm test", folder, OLDER);
+  await run("git init -q", folder);
+  await run("git add -A", folder);
+  await run("git -c user.name=test -c user.email=test@example.com commit -qm test", folder);
   return folder;
 }
 
@@ -103,21 +103,21 @@ describe("the package", function () {
   async function installFromGit(): Promise<void> {
     fromGit = await project("from-git");
     address = `git+file://${await repository()}`;
-    await run(`${INSTALL} ${address}`, fromGit, OLDER);
+    await run(`${INSTALL} ${address}`, fromGit);
 
     // The global installation is made by the commands that the refusal of a git address prints.
-    refusal = await outcomeOf(`${INSTALL} --global --prefix ${prefix} ${address}`, prefix, OLDER);
+    refusal = await outcomeOf(`${INSTALL} --global --prefix ${prefix} ${address}`, prefix);
     const { stderr } = refusal;
     const [, pack, install, file = ""] = /(npm pack .*) && (npm install --global (\S+))$/m.exec(stderr) ?? [];
     expect(pack, stderr).to.be.a("string");
-    await run(`${pack} --prefer-offline`, prefix, NEWER);
-    await run(`${install} --prefer-offline --no-audit --prefix ${prefix}`, prefix, NEWER);
+    await run(`${pack} --prefer-offline`, prefix);
+    await run(`${install} --prefer-offline --no-audit --prefix ${prefix}`, prefix);
     tarball = join(prefix, file);
   }
 
   async function installBuild(): Promise<void> {
     tarball = await packBuild(prefix);
-    await run(`${INSTALL} --global --prefix ${prefix} ${tarball}`, prefix, NEWER);
+    await run(`${INSTALL} --global --prefix ${prefix} ${tarball}`, prefix);
   }
 
   before(async () => {
@@ -127,24 +127,22 @@ describe("the package", function () {
     const peer = join(full, "libp2p");
     await mkdir(peer);
     await writeFile(join(peer, "package.json"), JSON.stringify({ name: "libp2p", version: "0.1.0" }));
-    await run(`${INSTALL} ./libp2p`, full, OLDER);
-    await run(`${INSTALL} ${tarball}`, full, OLDER);
+    await run(`${INSTALL} ./libp2p`, full);
+    await run(`${INSTALL} ${tarball}`, full);
     device = await project("device");
-    await run(`${INSTALL} --omit=optional ${tarball}`, device, OLDER);
+    await run(`${INSTALL} --omit=optional ${tarball}`, device);
   });
 
   after(removeScratchFolders);
 
-  for (const [which, path] of Object.entries({ "the machine's Node": OLDER, "the checkout's Node": NEWER })) {
-    it(`has a program that runs with ${which}, however it was installed`, async () => {
-      const { version } = JSON.parse(readFileSync(join(CHECKOUT, "package.json"), "utf8")) as { version: string };
-      for (const folder of [...(IS_LONG_RUN ? [fromGit] : []), full, device]) {
-        const at = [programs(folder), ...path];
-        expect(await run("swarmkeep --version", folder, at)).to.equal(version);
-        expect(await run("swarmkeep --help", folder, at)).to.match(/^Usage: swarmkeep/);
-      }
-    });
-  }
+  it("has a program that runs however it was installed", async () => {
+    const { version } = JSON.parse(readFileSync(join(CHECKOUT, "package.json"), "utf8")) as { version: string };
+    for (const folder of [...(IS_LONG_RUN ? [fromGit] : []), full, device]) {
+      const at = [programs(folder), ...SYSTEM_PATH];
+      expect(await run("swarmkeep --version", folder, at)).to.equal(version);
+      expect(await run("swarmkeep --help", folder, at)).to.match(/^Usage: swarmkeep/);
+    }
+  });
 
   if (IS_LONG_RUN) {
     it("refuses a global installation from git, and prints the commands that build the package first", () => {
@@ -154,17 +152,17 @@ describe("the package", function () {
   }
 
   it("has a program after a global installation", async () => {
-    expect(await run("bin/swarmkeep --help", prefix, OLDER)).to.match(/^Usage: swarmkeep/);
+    expect(await run("bin/swarmkeep --help", prefix)).to.match(/^Usage: swarmkeep/);
   });
 
   it("does not change the Node that a project's scripts use", async () => {
-    const before = await run("node -p process.execPath", full, OLDER);
-    expect(await run("npm run --silent which", full, OLDER)).to.equal(before);
+    const before = await run("node -p process.execPath", full);
+    expect(await run("npm run --silent which", full)).to.equal(before);
   });
 
   withMbedTls(() => {
     it("builds the DTLS program of a CoAP gateway", async () => {
-      await run(`${join(programs(full), "swarmkeep")} coap build --out dtls`, full, OLDER);
+      await run(`${join(programs(full), "swarmkeep")} coap build --out dtls`, full);
       expect(existsSync(join(full, "dtls"))).to.equal(true);
     });
   });
@@ -200,17 +198,13 @@ describe("the package", function () {
       (name, i) => `import * as e${i} from "swarmkeep${name.slice(1)}";\nexport const n${i}: object = e${i};`,
     );
     await writeFile(join(full, "exports.ts"), lines.join("\n"));
-    const settings = "--noEmit --strict --module node20 --target es2023 --types node --typeRoots";
-    await run(
-      `${programs(CHECKOUT)}/tsc ${settings} ${join(CHECKOUT, "node_modules", "@types")} exports.ts`,
-      full,
-      NEWER,
-    );
+    const settings = "--noEmit --strict --module nodenext --target es2025 --types node --typeRoots";
+    await run(`${programs(CHECKOUT)}/tsc ${settings} ${join(CHECKOUT, "node_modules", "@types")} exports.ts`, full);
     await writeFile(
       join(full, "exports.mjs"),
       names.map((name) => `await import("swarmkeep${name.slice(1)}");`).join("\n"),
     );
-    await run("node exports.mjs", full, OLDER);
+    await run("node exports.mjs", full);
   });
 
   it("has its contracts compiled by a fresh Hardhat project", async () => {
@@ -228,7 +222,7 @@ describe("the package", function () {
       "utf8",
     );
     await writeFile(join(folder, "contracts", "Readings.sol"), /^```solidity\n(.*?)^```/ms.exec(manual)?.[1] ?? "");
-    await run(`${programs(CHECKOUT)}/hardhat build`, folder, NEWER);
+    await run(`${programs(CHECKOUT)}/hardhat build`, folder);
     for (const name of ["MeterReadings", "Readings"]) {
       const artifact = join(folder, "artifacts", "contracts", `${name}.sol`, `${name}.json`);
       expect(JSON.parse(readFileSync(artifact, "utf8"))).to.have.property("contractName", name);
@@ -239,7 +233,10 @@ describe("the package", function () {
     let mesh: TutorialMesh;
 
     before(async () => {
-      mesh = await startTutorial([programs(full), ...OLDER].join(delimiter), join(full, "node_modules", "swarmkeep"));
+      mesh = await startTutorial(
+        [programs(full), ...SYSTEM_PATH].join(delimiter),
+        join(full, "node_modules", "swarmkeep"),
+      );
     });
     after(() => mesh?.close());
 
@@ -254,24 +251,22 @@ describe("the package", function () {
       "-v",
     );
 
-    for (const [which, path] of Object.entries({ "the machine's Node": OLDER, "the checkout's Node": NEWER })) {
-      it(`certifies a device that has no optional packages, with ${which}`, async () => {
-        const name = `device-${path.length}`;
-        const at = [programs(device), ...path];
-        const said: string[] = [];
-        const steps = mesh.printed.replaceAll("device-1", name).match(/(?<=^ {2})\S+ (fleet|device|cert) .*$/gm) ?? [];
-        expect(steps).to.have.length(6);
-        for (const line of steps) {
-          const isOfDevice = /^\S+ (device|cert) /.test(line);
-          said.push(await run(line, device, isOfDevice ? at : [programs(full), ...OLDER]));
-          if (line.includes(" device enroll ")) said.push(await run(line.replace("enroll", "renew"), device, at));
-        }
-        expect(said.at(-1)).to.match(/^accepted$/m);
-      });
-    }
+    it("certifies a device that has no optional packages", async () => {
+      const name = "lean-device";
+      const at = [programs(device), ...SYSTEM_PATH];
+      const said: string[] = [];
+      const steps = mesh.printed.replaceAll("device-1", name).match(/(?<=^ {2})\S+ (fleet|device|cert) .*$/gm) ?? [];
+      expect(steps).to.have.length(6);
+      for (const line of steps) {
+        const isOfDevice = /^\S+ (device|cert) /.test(line);
+        said.push(await run(line, device, isOfDevice ? at : [programs(full), ...SYSTEM_PATH]));
+        if (line.includes(" device enroll ")) said.push(await run(line.replace("enroll", "renew"), device, at));
+      }
+      expect(said.at(-1)).to.match(/^accepted$/m);
+    });
 
     it("deploys another mesh from a global installation", async () => {
-      const at = [join(prefix, "bin"), ...NEWER];
+      const at = [join(prefix, "bin"), ...SYSTEM_PATH];
       const operator = join(prefix, "operator");
       const [, rpc = ""] = /^chain +(http:[^,]+),/m.exec(mesh.printed) ?? [];
       await writeFile(join(prefix, "passphrase"), "correct horse battery staple\n", { mode: 0o600 });

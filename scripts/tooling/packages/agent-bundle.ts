@@ -36,7 +36,7 @@ async function bundle(plugin: Plugin, folder?: string): Promise<void> {
       outDir: join(folder ?? CHECKOUT, "dist"),
       emptyOutDir: false,
       copyPublicDir: false,
-      target: "node22",
+      target: "node26",
       license: { fileName: "licenses.md" },
       rolldownOptions: {
         input: path("src/cli/main.ts"),

@@ -33,7 +33,7 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "docs/other-software/interoperability.md": "--verify --estca --est",
   "examples/coap/measure.c": "--wrap",
   "src/base/runtime/memory.ts": "--semi-space-growth-factor --heap-growing-percent --expose-gc --no-expose-gc",
-  "src/cli/age-plugin.ts": "--age-plugin",
+  "src/cli/age-program.ts": "--age-plugin",
   "src/cli/help/completion.ts": "--flag",
   "src/custody/age/plugin-channel.ts": "--decrypt",
   "src/demo/software-tpm.ts": "--platform-manufacturer --platform-version --platform-model",
