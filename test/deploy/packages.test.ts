@@ -86,7 +86,8 @@ describe("the Debian packages", () => {
     expect(dependenciesOf(reports)).to.deep.equal(["libc6 (>= 2.34)", "libstdc++6 (>= 5)"]);
     for (const name of ["GLIBC_2.36", "GLIBC_ABI_DT_RELR", "GLIBCXX_3.4.31", "CXXABI_1.3.14", "GCC_13.0.0"])
       expect(() => dependenciesOf({ node: needing(name) })).to.throw(`node needs ${name}, which Ubuntu 22.04 lacks`);
-    expect(() => dependenciesOf({ node: "(NEEDED) Shared library: [libatomic.so.1]" })).to.throw("libatomic.so.1");
+    expect(dependenciesOf({ node: "(NEEDED) Shared library: [libatomic.so.1]" })).to.deep.equal(["libatomic1"]);
+    expect(() => dependenciesOf({ node: "(NEEDED) Shared library: [libz.so.1]" })).to.throw("libz.so.1");
   });
 
   it("refuse and remove a download that lacks its pinned hash", async () => {

@@ -12,6 +12,7 @@ const NEWEST: Readonly<Record<string, string>> = { libc6: "2.35", "libgcc-s1": "
 
 const PACKAGES: readonly (readonly [RegExp, string])[] = [
   [/^(lib(c|m|dl|rt|pthread|resolv|util)|ld-linux-[\w-]+)\.so\.\d$/, "libc6"],
+  [/^libatomic\.so\.1$/, "libatomic1"],
   [/^libgcc_s\.so\.1$/, "libgcc-s1"],
   [/^libstdc\+\+\.so\.6$/, "libstdc++6"],
 ];
