@@ -21,7 +21,7 @@ function runAs(version: string, ...words: string[]) {
 describe("the supported versions of Node", () => {
   it("are the same in the check's message, engines and the manual", () => {
     for (const manifest of ["package.json", "examples/hardhat/package.json"]) {
-      expect(JSON.parse(readFileSync(manifest, "utf8")).engines.node, manifest).to.equal(`>=${OLDEST_NODE}`);
+      expect(JSON.parse(readFileSync(manifest, "utf8")).engines.node, manifest).to.equal(`>=${MAJOR}`);
     }
     expect(SUPPORTED_NODE).to.equal(`Node ${MAJOR} or newer`);
     for (const page of ["README.md", "docs/begin/install.md"]) {
