@@ -3,11 +3,18 @@ import { execFile, spawnSync } from "node:child_process";
 
 import { IS_LONG_RUN } from "./long-run.js";
 
-/** Runs `define` if `command` can be started. `what` names the tests. @param probe if `--version` would ask a server */
-export function withTool(command: string, what: string, define: () => void, probe = "--version"): void {
-  if (spawnSync(command, [probe]).error !== undefined) it.skip(`${what}: install ${command} to run these`);
-  else define();
+/** @param probe if `--version` would ask a server */
+export const hasTool = (command: string, probe = "--version"): boolean =>
+  spawnSync(command, [probe]).error === undefined;
+
+/** Runs `define` if `command` can be started. `what` names the tests. */
+export function withTool(command: string, what: string, define: () => void, probe?: string): void {
+  if (hasTool(command, probe)) define();
+  else it.skip(`${what}: install ${command} to run these`);
 }
+
+/** Starts Python with the libraries of the example and of the tests. `.ci/run` installs this script. */
+export const PYTHON = "swarmkeep-test-python";
 
 export interface Ran {
   readonly code: number;

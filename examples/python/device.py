@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A device of a Swarmkeep mesh: python3 device.py --help"""
 
 import argparse

@@ -89,14 +89,21 @@ def sign1(kind, payload, domain, key):
     return encode(cbor2.CBORTag(18, [protected, {}, payload, signature]))
 
 
+def decode_sign1(data, limit, name):
+    """Returns the content of the tag of a COSE_Sign1."""
+    tagged = decode(data, limit, name)
+    if type(tagged) is not cbor2.CBORTag or tagged.tag != 18:
+        raise Refused("malformed", f"the {name} is not a COSE_Sign1")
+    # Inside a tag, cbor2 returns tuples and frozen maps. Without the tag's one byte, it returns lists and dicts.
+    return cbor2.loads(data[1:])
+
+
 class Sign1:
     """A decoded COSE_Sign1, whose signature is not verified yet."""
 
     def __init__(self, data, kind, limit, name):
-        tagged = decode(data, limit, name)
-        if type(tagged) is not cbor2.CBORTag or tagged.tag != 18:
-            raise Refused("malformed", f"the {name} is not a COSE_Sign1")
-        self.protected, _, self.payload, self.signature = shaped(tagged.value, [bytes, {}, bytes, bytes], name)
+        parts = decode_sign1(data, limit, name)
+        self.protected, _, self.payload, self.signature = shaped(parts, [bytes, {}, bytes, bytes], name)
         if not 1 <= len(self.signature) <= 1024:
             raise Refused("malformed", f"the {name} has a signature of {len(self.signature)} bytes")
         header = shaped(decode(self.protected, 1024, name), {1: SIGNED, 16: int}, name)

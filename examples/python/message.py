@@ -1,10 +1,8 @@
 """Verification of a signed message (docs/protocol/verification.md, section 5)."""
 
-import cbor2
-
 from credential import CLOCK_SKEW, check_generation, check_proof, check_scope, check_swarm_signature, check_validity
 from credential import read_certificate, read_proof
-from encoding import EDDSA, ES256, SIGNED, Refused, decode, shaped, to_sign, verify
+from encoding import EDDSA, ES256, SIGNED, Refused, decode, decode_sign1, shaped, to_sign, verify
 
 MESSAGE, CERTIFICATE, PROOF = 65070, -65537, -65538
 
@@ -24,10 +22,8 @@ def verify_message(data, trust, audience, scope, received, memory, maximum_age=8
     `received` is the time of receipt by the verifier's own clock, and `now` a later time of verification. `own_proof`
     replaces the revocation proof in the message.
     """
-    tagged = decode(data, 2**20 + 2560, "message")
-    if type(tagged) is not cbor2.CBORTag or tagged.tag != 18:
-        raise Refused("malformed", "the message is not a COSE_Sign1")
-    protected, others, content, signature = shaped(tagged.value, [bytes, dict, bytes, bytes], "message")
+    parts = decode_sign1(data, 2**20 + 2560, "message")
+    protected, others, content, signature = shaped(parts, [bytes, dict, bytes, bytes], "message")
     header = shaped(decode(protected, 1024, "message"), dict, "message")
     if levels(header) > 8 or levels(others) > 1:
         raise Refused("malformed", "a header of the message is nested too deeply")

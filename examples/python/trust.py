@@ -5,7 +5,7 @@ See docs/protocol/verification.md, section 3; docs/protocol/certificates.md, sec
 
 import re
 from dataclasses import dataclass, replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from hashlib import sha256
 
 from Cryptodome.Hash import keccak
@@ -171,7 +171,7 @@ def read_cross_certificate(der, root):
 
 def check_period(certificate, now, name):
     if not certificate.begins - CLOCK_SKEW <= now <= certificate.ends:
-        begins, ends = (datetime.fromtimestamp(time, timezone.utc) for time in (certificate.begins, certificate.ends))
+        begins, ends = (datetime.fromtimestamp(time, UTC) for time in (certificate.begins, certificate.ends))
         raise Refused("expired" if now > certificate.ends else "not-yet-valid",
                       f"the {name} is valid from {begins} to {ends}; check this device's clock")
 

@@ -1,5 +1,4 @@
 /** Signed messages of an enrolled device: its agent, the commands, the examples of docs/devices/applications.md, and a verifier in Python. */
-import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { readFile, readdir, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -20,7 +19,7 @@ import { NOW, anchor, chainId, hex, meshId } from "../ca/core/fixtures.js";
 import { EXIT, PASSPHRASE } from "../cli/command-line.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { runExample } from "../docs/api-examples.js";
-import { run } from "../tools.js";
+import { PYTHON, hasTool, run } from "../tools.js";
 import { PASSPHRASE as DEVICE_PASSPHRASE, expectFailure, keySecret, makeDevice } from "./device-fixture.js";
 import { TestMesh, checks } from "./mesh-fixture.js";
 import { type TlsMesh, startTlsMesh } from "./tls-mesh.js";
@@ -206,9 +205,6 @@ describe("messages of a device's agent", () => {
     await agent.close();
   });
 
-  /** Debian's interpreter, for which its packages are. */
-  const PYTHON = "/usr/bin/python3";
-  const INSTALLED = "import sys, importlib.util as u; sys.exit(not all(map(u.find_spec, sys.argv[1:])))";
   const VERIFIER = `
 import json, sys
 sys.path.insert(0, sys.argv[1])
@@ -226,10 +222,7 @@ for message, audience, received in given["cases"]:
     except Refused as refused:
         print(refused.code)
 `;
-  if (spawnSync(PYTHON, ["-c", INSTALLED, "cbor2", "Cryptodome", "cryptography", "nacl"]).status !== 0) {
-    it.skip("install the packages of examples/python/README.md to verify messages in Python");
-    return;
-  }
+  if (!hasTool(PYTHON)) return void it.skip(`install ${PYTHON} to verify messages in Python`);
 
   it("are verified by cbor2, PyNaCl and cryptography, with both kinds of keys", async () => {
     const { mesh, agent, now } = await enrolled({ algorithm: COSE_ALG.eddsa });

@@ -22,7 +22,7 @@ import { PROFILES } from "../docs/guides/pages.js";
 import { pathWithProgram } from "../docs/guides/participants.js";
 import { stepsOf } from "../docs/guides/steps.js";
 import { Terminal } from "../docs/guides/terminal.js";
-import { type Ran, run, withTool } from "../tools.js";
+import { PYTHON, type Ran, run, withTool } from "../tools.js";
 import { PROFILE_FAILPOINTS } from "./crashes.js";
 import { SCOPE, makeFleet, untilRead } from "./devices.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
@@ -31,8 +31,6 @@ import { command, succeed } from "./processes.js";
 import { Programs, postgresProgram } from "./tls-programs.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
-/** Has asyncua. `.ci/run` installs it. */
-const PYTHON = "swarmkeep-test-python";
 const JDBC_DRIVER = "/usr/share/java/postgresql.jar";
 const STEPS = stepsOf(PROFILES);
 const inCheckout = (path: string): string => fileURLToPath(new URL(`../../${path}`, import.meta.url));

@@ -1,8 +1,7 @@
 /**
  * Scenario: the Python client in examples/python, written from docs/protocol, works with validators and with this
- * library's devices. Skipped with a message if its packages are not installed.
+ * library's devices.
  */
-import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,25 +19,16 @@ import { revokeDevices } from "../../src/fleet/revocation.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { COSE_ALG, KEY_TYPE, REVOCATION_REASON } from "../../src/base/statements/cose.js";
 import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
-import { type Ran, run } from "../tools.js";
+import { PYTHON, type Ran, hasTool, run } from "../tools.js";
 import { type Fleet, OfflineVerifier, SCOPE, makeFleet, openFrom } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { succeed } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 const CLIENT = fileURLToPath(new URL("../../examples/python", import.meta.url));
-/** Debian's interpreter, for which its packages are. */
-const PYTHON = "/usr/bin/python3";
-const PACKAGES = ["cbor2", "Cryptodome", "cryptography", "nacl"];
-/** Does not import them: a package that is installed but broken has to fail the tests. */
-const ARE_INSTALLED =
-  "import sys; from importlib.util import find_spec; sys.exit(not all(map(find_spec, sys.argv[1:])))";
 
 describe("a device in Python", () => {
-  if (spawnSync(PYTHON, ["-c", ARE_INSTALLED, ...PACKAGES]).status !== 0) {
-    it.skip("install the packages of examples/python/README.md to run these tests");
-    return;
-  }
+  if (!hasTool(PYTHON)) return void it.skip(`install ${PYTHON} to run these tests`);
 
   const python = (...args: readonly string[]): Promise<Ran> => run("env", ["-C", CLIENT, PYTHON, "-B", ...args]);
 

@@ -18,12 +18,10 @@ import { createIssuerCertificate } from "../../../../../src/issuer/core/issuer-c
 import { authorityToSign } from "../../../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign, memberCertificateToSign } from "../../../../../src/ca/core/x509/x509-leaf.js";
 import { removeScratchFolders, scratchFolder } from "../../../../base/runtime/scratch.js";
-import { run, withTool } from "../../../../tools.js";
+import { PYTHON, run, withTool } from "../../../../tools.js";
 import { certificateFields, facts, memberFields, meshId, seed, signX509 } from "../../fixtures.js";
 import { authority, crlTwinOf, issuerKey, madeTwins, twinOf } from "../../../../issuer/core/made-twins.js";
 
-/** A Python with pkilint, cryptography and rtls, a binding of rustls. `.ci/run` installs it. */
-const PYTHON = "swarmkeep-test-python";
 const source = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 
 /** The address of the validators, a server's address, and one of the other family, which the root has not permitted. */
