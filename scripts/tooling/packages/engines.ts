@@ -31,7 +31,7 @@ export const ENGINES: readonly Engine[] = [
 
 /** The compiler and the settings that determine a program's bytes. Another version of Go downloads this one. */
 const GO = {
-  GOTOOLCHAIN: "go1.26.8",
+  GOTOOLCHAIN: "go1.27.5",
   GOAMD64: "v1",
   // An empty value would let the user's `go env -w` apply.
   GOFLAGS: "-buildvcs=false",

@@ -1,5 +1,5 @@
 module cert-manager-client
 
-go 1.26.0
+go 1.27.4
 
-require github.com/cert-manager/cert-manager v1.21.3
+require github.com/cert-manager/cert-manager v1.22.0
