@@ -2,7 +2,7 @@
 # make MBEDTLS=FOLDER       the same with the sources of mbed TLS 2.28 in FOLDER, configured by small-config.h
 # make measured             builds `measured`, a client that also prints the peaks of its heap and stack
 OUT ?= .
-FLAGS = -Os -Wall -Wextra -Wno-unused-parameter -ffunction-sections -fdata-sections -fno-asynchronous-unwind-tables \
+FLAGS = -std=gnu23 -Os -Wall -Wextra -ffunction-sections -fdata-sections -fno-asynchronous-unwind-tables \
 	-fno-pie -no-pie -Wl,--gc-sections,-z,now
 SOURCES = client.c coap.c
 ifdef MBEDTLS

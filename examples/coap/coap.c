@@ -23,7 +23,7 @@ static unsigned last_option;
 /* Also the token. Each session is new, so both may start at 0. */
 static uint16_t message_id;
 
-static int random_bytes(void *unused, unsigned char *into, size_t length) {
+static int random_bytes(void *, unsigned char *into, size_t length) {
   return getrandom(into, length, 0) == (ssize_t)length ? 0 : -1;
 }
 

@@ -9,4 +9,4 @@ endif
 all: client greet
 client: FURTHER = est.c
 client greet:
-	@$(CC) -Os -Wall -Wextra $(CFLAGS) $(LOCATION) $@.c tls.c $(FURTHER) -o $(OUT)/$@ -lmbedtls -lmbedx509 -lmbedcrypto
+	@$(CC) -std=gnu23 -Os -Wall -Wextra $(CFLAGS) $(LOCATION) $@.c tls.c $(FURTHER) -o $(OUT)/$@ -lmbedtls -lmbedx509 -lmbedcrypto

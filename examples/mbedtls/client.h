@@ -26,10 +26,10 @@ struct credentials {
   mbedtls_x509_crt chain;
 };
 
-_Noreturn void fail(const char *step, const char *reason);
+[[noreturn]] void fail(const char *step, const char *reason);
 /* Fails with the text of an error code of mbed TLS, unless it is 0. */
 void expect(int code, const char *step);
-int random_bytes(void *unused, unsigned char *bytes, size_t length);
+int random_bytes(void *, unsigned char *bytes, size_t length);
 /* `key_file` is NULL for a client without a certificate. */
 void load_credentials(struct credentials *own, const char *root_file, const char *key_file);
 /* Makes later connections refuse a server that is revoked, or whose issuer has no valid list in the file. */

@@ -27,8 +27,7 @@ void expect(int code, const char *step) {
   fail(step, text);
 }
 
-int random_bytes(void *unused, unsigned char *bytes, size_t length) {
-  (void)unused;
+int random_bytes(void *, unsigned char *bytes, size_t length) {
   return mbedtls_ctr_drbg_random(&generator, bytes, length);
 }
 

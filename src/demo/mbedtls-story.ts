@@ -17,13 +17,15 @@ import { type LocalMesh, together, until } from "../local/local-mesh.js";
 import type { Certified, Fleet } from "./fleet-story.js";
 
 const SOURCES = ["greet.c", "tls.c"].map((name) => fileURLToPath(new URL(`examples/mbedtls/${name}`, PACKAGE_FOLDER)));
+/** C23, by the name that the compilers of Debian 12 and Ubuntu 22.04 also know. */
+const STANDARD = "-std=gnu2x";
 const LIBRARIES = ["-lmbedtls", "-lmbedx509", "-lmbedcrypto"];
 const run = (program: string, words: readonly string[]) => promisify(execFile)(program, words, { timeout: 60_000 });
 
 /** Returns the path of the client; undefined without a compiler or mbed TLS. */
 async function buildClient({ workspace }: LocalMesh): Promise<string | undefined> {
   const path = workspace.folder.file("mbedtls-greet");
-  return run("cc", [...SOURCES, "-o", path, ...LIBRARIES]).then(
+  return run("cc", [STANDARD, ...SOURCES, "-o", path, ...LIBRARIES]).then(
     () => path,
     () => undefined,
   );

@@ -17,7 +17,7 @@ export function addPkcs11(root: string): void {
     unpack(NODE.amd64, join(source, "node"));
     // The sources and the definition are those of its binding.gyp.
     const sources = ["src/dl.cpp", "src/common.cpp", "src/main.cpp", "-DNAPI_DISABLE_CPP_EXCEPTIONS"];
-    const flags = ["-shared", "-fPIC", "-O2", "-s", "-std=gnu++17", "-fstack-protector-strong", "-Wl,-z,relro"];
+    const flags = ["-shared", "-fPIC", "-O2", "-s", "-std=gnu++23", "-fstack-protector-strong", "-Wl,-z,relro"];
     output("g++", [...flags, "-Iincludes", "-Inode/include/node", ...sources, "-o", compiled], source);
   }
   const folder = join(root, HOME, "node_modules", PKCS11.name);
