@@ -7,9 +7,9 @@ import { basename, join } from "node:path";
 import { BuildError, CACHE, CHECKOUT, output, write } from "./files.js";
 
 const ZIG = {
-  version: "0.17.0",
-  wheel: "ziglang-0.17.0-py3-none-manylinux_2_12_x86_64.manylinux2010_x86_64.musllinux_1_1_x86_64.whl",
-  sha256: "97079827064a7492cce5541ceb438ae8003ce1e54e399676da2d62fb7a5dc08b",
+  version: "0.17.1",
+  wheel: "ziglang-0.17.1-py3-none-manylinux_2_12_x86_64.manylinux2010_x86_64.musllinux_1_1_x86_64.whl",
+  sha256: "ea6cc5d87b033cf0aedfbc8f9549a908cae6c50ac31f1698188fa48a74524b54",
 };
 
 /** The 32-bit programs need no floating-point unit, which many routers lack. */
