@@ -1,7 +1,7 @@
 # The library for small devices, its port to Linux, and the agent swarmkeep-lite (docs/devices/small-devices.md):
 #
 #   cmake -S embedded -B build && cmake --build build
-cmake_minimum_required(VERSION 3.18)
+cmake_minimum_required(VERSION 4.4)
 project(swarmkeep VERSION 0.7.0 LANGUAGES C ASM)
 
 option(SWARMKEEP_TESTS "Build the programs in test/" OFF)

@@ -26,7 +26,7 @@ static volatile sig_atomic_t is_service;
 
 /* Every write is atomic, so the agent can end at any point. */
 static void stop(int number) {
-  hook_stop(); /* NOLINT(bugprone-signal-handler,cert-sig30-c): it only calls kill */
+  hook_stop(); /* NOLINT(bugprone-signal-handler,cert-sig30-c,cert-msc54-cpp): it only calls kill */
   _exit(is_service ? 0 : 128 + number);
 }
 

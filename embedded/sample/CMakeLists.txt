@@ -1,7 +1,7 @@
 # The sample for QEMU's Cortex-M4 (docs/devices/microcontrollers.md):
 #
 #   cmake -S embedded/sample -B build-chip && cmake --build build-chip
-cmake_minimum_required(VERSION 3.18)
+cmake_minimum_required(VERSION 4.4)
 set(CMAKE_TOOLCHAIN_FILE ${CMAKE_CURRENT_LIST_DIR}/../cmake/cortex-m4.cmake CACHE FILEPATH "The toolchain")
 set(CMAKE_BUILD_TYPE MinSizeRel CACHE STRING "The type of the build")
 project(swarmkeep_sample LANGUAGES C)

@@ -35,7 +35,7 @@ set(SWARMKEEP_FUZZ_FLAGS "" CACHE STRING "Further flags of the fuzzer, as a list
 file(GLOB headers CONFIGURE_DEPENDS fuzz/*.h ../include/*.h ../src/*.h ../port/*.h ../port/linux/*.h ../agent/*.h)
 set(fuzzed ${targets} ${library} ${port} ${PROJECT_SOURCE_DIR}/agent/http_head.c)
 add_custom_command(OUTPUT swarmkeep-fuzz
-  COMMAND clang -std=c99 -O1 -gline-tables-only -fsanitize=fuzzer ${sanitizers} ${SWARMKEEP_FUZZ_FLAGS}
+  COMMAND clang-22 -std=c99 -O1 -gline-tables-only -fsanitize=fuzzer ${sanitizers} ${SWARMKEEP_FUZZ_FLAGS}
           $<TARGET_PROPERTY:fuzz-targets,COMPILE_OPTIONS>
           "-D$<JOIN:$<TARGET_PROPERTY:fuzz-targets,COMPILE_DEFINITIONS>,;-D>"
           "-isystem$<JOIN:$<TARGET_PROPERTY:fuzz-targets,INCLUDE_DIRECTORIES>,;-isystem>"

@@ -49,7 +49,7 @@ describe("the fuzz targets of the C library", function () {
     expect(all.filter((parser) => !CODE.includes(`${parser}(`))).to.deep.equal([]);
   });
 
-  withTool("clang", "libFuzzer", () =>
+  withTool("clang-22", "libFuzzer", () =>
     withDriver((call) => {
       let program: string;
       let seeds: Record<string, Seeds>;

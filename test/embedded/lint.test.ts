@@ -32,14 +32,14 @@ describe("the C files for small devices", function () {
 
   after(removeScratchFolders);
 
-  withTool("clang-format", "their format", () => {
+  withTool("clang-format-22", "their format", () => {
     it("have the format of clang-format", async () => {
-      const { code, stderr } = await run("clang-format", ["--dry-run", "-Werror", ...FILES]);
-      expect(code, `Run clang-format -i on these files:\n${stderr}`).to.equal(0);
+      const { code, stderr } = await run("clang-format-22", ["--dry-run", "-Werror", ...FILES]);
+      expect(code, `Run clang-format-22 -i on these files:\n${stderr}`).to.equal(0);
     });
   });
 
-  withTool("clang-tidy", "their analysis", () => {
+  withTool("clang-tidy-22", "their analysis", () => {
     it("get no warning from Clang or clang-tidy", async () => {
       const [folder, commands] = [await scratchFolder(), new Map<string, CompileCommand>()];
       for (const [project, flags] of Object.entries(PROJECTS)) {
@@ -58,7 +58,7 @@ describe("the C files for small devices", function () {
 
       write(join(folder, "compile_commands.json"), JSON.stringify([...commands.values()]));
       const options = ["--quiet", "-p", folder, ...DEPTH.map((flag) => `--extra-arg=${flag}`)];
-      const { code, stdout } = await run("clang-tidy", [...options, ...sources], "", 600);
+      const { code, stdout } = await run("clang-tidy-22", [...options, ...sources], "", 600);
       expect(code, stdout).to.equal(0);
     });
   });

@@ -5,8 +5,7 @@
 #include "linux_port.h"
 
 /* Keys of these two kinds have fixed sizes, so their DER consists of constant bytes around the numbers. */
-#define LITERAL(text) \
-  { (const uint8_t *)(text), sizeof(text) - 1 }
+#define LITERAL(text) {(const uint8_t *)(text), sizeof(text) - 1}
 #define ED25519_ALGORITHM "\x30\x05\x06\x03\x2b\x65\x70"
 #define P256_ALGORITHM "\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07"
 #define VERSION_0 "\x02\x01\x00"

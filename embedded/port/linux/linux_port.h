@@ -70,8 +70,8 @@ typedef struct {
   gid_t group;
 } file_access;
 
-#define FILE_PRIVATE ((file_access){0600, (uid_t)-1, (gid_t)-1})
-#define FILE_PUBLIC ((file_access){0644, (uid_t)-1, (gid_t)-1})
+#define FILE_PRIVATE ((file_access){0600, (uid_t) - 1, (gid_t) - 1})
+#define FILE_PUBLIC ((file_access){0644, (uid_t) - 1, (gid_t) - 1})
 
 /* Opens a folder, and creates it with `mode` if it is missing. Returns -1 for a failure. */
 int folder_create(const char *path, mode_t mode);

@@ -21,7 +21,7 @@ void host_exit(void) {
 static void transfer(uintptr_t operation, const void *data, size_t size) {
   static uintptr_t streams[2];
   uintptr_t *stream = &streams[operation == SYS_WRITE];
-  if (*stream == 0) *stream = semihost(SYS_OPEN, (uintptr_t) ":tt", operation == SYS_WRITE ? MODE_WRITE : MODE_READ, 3);
+  if (*stream == 0) *stream = semihost(SYS_OPEN, (uintptr_t)":tt", operation == SYS_WRITE ? MODE_WRITE : MODE_READ, 3);
   for (size_t left = size; left > 0;) {
     const size_t still_left = semihost(operation, *stream, (uintptr_t)data + size - left, left);
     if (still_left >= left) host_exit(); /* the host has gone */

@@ -35,14 +35,14 @@ uintptr_t stack_low_mark(void) {
 }
 
 void report_memory(void) {
-  const size_t sizes[] = {(size_t)(bss_end - data_start), (uintptr_t)stack_top - stack_low_mark(),
+  const size_t sizes[] = {(uintptr_t)bss_end - (uintptr_t)data_start, (uintptr_t)stack_top - stack_low_mark(),
                           (size_t)(heap_end - bss_end)};
   host_call("memory", &BYTES_OF(sizes), 1, NULL, 0);
 }
 
 void reset(void) {
-  memcpy(data_start, data_image, (size_t)(data_end - data_start));
-  memset(data_end, 0, (size_t)(bss_end - data_end));
+  memcpy(data_start, data_image, (uintptr_t)data_end - (uintptr_t)data_start);
+  memset(data_end, 0, (uintptr_t)bss_end - (uintptr_t)data_end);
   stack_paint();
   flash_load();
   main();

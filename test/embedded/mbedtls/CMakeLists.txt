@@ -1,5 +1,5 @@
 # client.c with the pinned mbed TLS 3.6 in the small configuration, or with the installation that MBEDTLS_PREFIX names.
-cmake_minimum_required(VERSION 3.18)
+cmake_minimum_required(VERSION 4.4)
 project(client LANGUAGES C ASM)
 get_filename_component(embedded ../../../embedded ABSOLUTE)
 

@@ -232,7 +232,8 @@ export function defineCases(version: RegExp, prefix?: string): void {
           const lines = await client(device(), ...attempts.flatMap((one) => [one, get]));
           const [admitted, revoked, forged, foreign, stolen] = lines.filter((line) => line !== "attached");
           expect(admitted).to.include(`welcome, CN=${commonName()},OU=grp:city/lamps,`);
-          for (const line of [revoked, forged, foreign]) expect(line).to.include("400 The SSL certificate error");
+          for (const line of [revoked, forged, foreign])
+            expect(line, lines.join("\n")).to.include("400 The SSL certificate error");
           expect(stolen).to.be.oneOf([ALERT, "error -0x0050"]);
         });
       });
