@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 
 import { run } from "../tools.js";
 
-const INSTALLED = ["systemd", "systemd-sysv", "dbus", "curl", "procps"];
+const INSTALLED = ["systemd", "systemd-sysv", "dbus", "curl", "procps", "libatomic1"];
 /** These wait in apt's cache, so that a container without the internet can install them. */
 const DOWNLOADED = ["nginx", "tpm2-tools"];
 const BUILD_SECONDS = 1_800;

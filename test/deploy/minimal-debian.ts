@@ -12,24 +12,19 @@ import { type Ran, run } from "../tools.js";
 
 const CACHE = join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "swarmkeep-tests");
 const SCRIPT_SECONDS = 600;
+/** The containers have no archive from which apt could fetch the dependencies of the packages. */
+const INSTALLED = ["systemd", "systemd-sysv", "libatomic1"];
 const SUITES = { 12: "bookworm", 13: "trixie" };
 
 export type Release = keyof typeof SUITES;
 
 /** Returns the archive of a root folder, which debootstrap creates once for all checkouts. */
 async function rootArchive(release: Release): Promise<string> {
-  const archive = join(CACHE, `debian-${release}-minimal.tar`);
+  const archive = join(CACHE, `debian-${release}-minimal-${INSTALLED.join("-")}.tar`);
   if (existsSync(archive)) return archive;
   const root = await scratchFolder();
   // In its own mount namespace, since debootstrap can leave /proc mounted in the folder.
-  output("unshare", [
-    "--mount",
-    "debootstrap",
-    "--variant=minbase",
-    "--include=systemd,systemd-sysv",
-    SUITES[release],
-    root,
-  ]);
+  output("unshare", ["--mount", "debootstrap", "--variant=minbase", `--include=${INSTALLED}`, SUITES[release], root]);
   for (const path of ["etc/apt/sources.list", "var/lib/apt/lists", "var/cache/apt/archives"])
     rmSync(join(root, path), { recursive: true });
   mkdirSync(dirname(archive), { recursive: true });
