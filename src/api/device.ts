@@ -1,5 +1,5 @@
 /**
- * The device's side of Swarmkeep: the package export `swarmkeep/device`. Runs on Node 20; needs no chain library.
+ * The device's side of Swarmkeep: the package export `swarmkeep/device`. Needs no chain library.
  *
  * ```ts
  * await joinDevice("/var/lib/swarmkeep", passphrase, token);

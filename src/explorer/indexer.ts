@@ -7,7 +7,6 @@
  */
 import { BlockRanges, type Part } from "../ledger/block-ranges.js";
 import type { LedgerLog } from "../ledger/source.js";
-import { groupedBy } from "../base/collections/maps.js";
 import { loadWasmKeccak } from "../base/runtime/wasm-keccak.js";
 import type { Chain, ChainBlock, ChainTransaction, Receipt } from "./chain.js";
 import type { Database } from "./database.js";
@@ -218,7 +217,7 @@ export class Indexer {
   /** Writes the core tables first, and then the views' tables event by event. */
   #write(blocks: readonly ChainBlock[], { logs, receipts }: Fetched): IndexedEvent[] {
     const { database, views } = this.#options;
-    const byBlock = groupedBy(logs, ({ blockHash }) => blockHash);
+    const byBlock = Map.groupBy(logs, ({ blockHash }) => blockHash);
     const rows: CoreRows = { blocks: [], transactions: [], events: [], mentions: [], senders: new Map() };
     const events = blocks.flatMap((block) => this.#addBlock(rows, block, byBlock.get(block.hash) ?? [], receipts));
     database.transaction(() => {
@@ -240,7 +239,7 @@ export class Indexer {
   ): IndexedEvent[] {
     const { decoder } = this.#options;
     const events = logs.flatMap((log) => this.#addEvent(rows, block, log));
-    const emitted = groupedBy(events, ({ hash }) => hash);
+    const emitted = Map.groupBy(events, ({ hash }) => hash);
     let ours = 0;
     for (const transaction of block.transactions) {
       const receipt = receipts.get(transaction.hash);

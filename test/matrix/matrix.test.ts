@@ -12,10 +12,8 @@ import { casesOf, planOf, titleOf } from "./plan.js";
 
 const SEED = process.env["SWARMKEEP_MATRIX_SEED"] ?? "0";
 const PROGRAM = fileURLToPath(new URL("run.ts", import.meta.url));
-/** Without this option, the AsyncLocalStorage of commands.ts slows down every promise in Node 22. */
-const CONTEXT = ["--experimental-async-context-frame"].filter((one) => process.allowedNodeEnvironmentFlags.has(one));
 /** Validators would keep the young generation small, which costs processor time. */
-const NODE = ["--no-warnings", "--min-semi-space-size=64", "--max-semi-space-size=64", ...CONTEXT, ...TYPESCRIPT];
+const NODE = ["--no-warnings", "--min-semi-space-size=64", "--max-semi-space-size=64", ...TYPESCRIPT];
 const SECONDS = 1_800;
 
 function defineCases(): void {

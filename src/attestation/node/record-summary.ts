@@ -21,11 +21,8 @@ const summaries = new WeakMap<Uint8Array, RecordSummary>();
 
 const LEAF_TAG = Uint8Array.of(MERKLE.leaf);
 
-/** SHA-256 in hexadecimal digits. `crypto.hash` exists since Node 20.12, and saves an object for each hash. */
-const digestOf: (bytes: Uint8Array) => string =
-  typeof crypto.hash === "function"
-    ? (bytes) => crypto.hash("sha256", bytes)
-    : (bytes) => crypto.createHash("sha256").update(bytes).digest("hex");
+/** SHA-256 in hexadecimal digits. `crypto.hash` saves an object for each hash. */
+const digestOf = (bytes: Uint8Array): string => crypto.hash("sha256", bytes);
 
 /** Returns `attestationLeaf` in hexadecimal digits, without the cache: for payloads of which most are dropped at once. */
 export function hashLeaf(payload: Uint8Array): string {

@@ -8,8 +8,7 @@ const shown = new WeakMap<TLSSocket, Uint8Array>();
 
 /**
  * The certificate (DER) that the peer has shown and whose key it used in the handshake; the same object for each call,
- * and undefined if there is none. Cached because under Node 20 `getPeerX509Certificate` returns it to a client for the
- * first call only.
+ * and undefined if there is none.
  */
 export function peerCertificate(socket: TLSSocket): Uint8Array | undefined {
   const known = shown.get(socket);

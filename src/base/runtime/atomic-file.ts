@@ -37,7 +37,7 @@ export const PUBLIC_FOLDER = 0o755;
 /**
  * Creates a folder and its parents, like `mkdir -p`, so that they survive a power failure; an existing folder stays
  * unchanged. Node's recursive mkdir is not used because it never returns if a file system reports that the parent
- * exists but mkdir in it fails with ENOENT, as /proc does (Node 20 and 22).
+ * exists but mkdir in it fails with ENOENT, as /proc does (Node 26.0).
  * @returns the outermost folder that was created, if any
  * @throws SwarmkeepError
  */

@@ -13,10 +13,7 @@ import { type NativeG1, useNativeG1 } from "../crypto/g1-decoding.js";
 import { type NativeG2, useNativeG2 } from "../crypto/points.js";
 import "./sodium.js";
 
-/**
- * Load with `require`. If the package has no binary for this platform, a failed `import` terminates Node 20 even when
- * the error is caught.
- */
+/** Loaded with `require`, so that the bundles leave out the package, which finds its binary at run time. */
 const blst = createRequire(import.meta.url)("@chainsafe/blst") as typeof Library;
 
 /** The compressed encoding of the G2 point at infinity. */

@@ -1,7 +1,7 @@
 /** Loads `node:http` without its client for WebSocket. */
 import { createRequire } from "node:module";
 
-/** Since Node 22.5 these exports are getters that load undici, which costs 11 MB and is not used here. */
+/** These exports are getters that load undici, which costs 11 MB and is not used here. */
 const LAZY = ["WebSocket", "CloseEvent", "MessageEvent"];
 
 /**

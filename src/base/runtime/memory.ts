@@ -74,10 +74,7 @@ export class YoungGeneration {
 /** Milliseconds to wait after a change before collecting, so that the related work has finished. */
 const SETTLED = 30_000;
 
-/**
- * Requests a last-resort collection, which also returns unused heap to the operating system. Node 20 ignores this
- * option.
- */
+/** Requests a last-resort collection, which also returns unused heap to the operating system. */
 const COMPLETE = { type: "major", execution: "sync", flavor: "last-resort" } as const;
 
 /** Collects all garbage. Takes about 0.2 s with the heap of a validator. */

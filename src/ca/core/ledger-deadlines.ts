@@ -1,5 +1,4 @@
 /** Derives the expiry deadlines of the root certificate, of grants and of shards from the ledger. */
-import { groupedBy } from "../../base/collections/maps.js";
 import type { Validity } from "../../base/encoding/x509/x509-root.js";
 import { DEADLINES, type Deadline, deadlineOf, stateOf } from "../../base/statements/deadlines.js";
 import { scopeContains } from "../../base/statements/scope.js";
@@ -64,8 +63,8 @@ export function grantDeadlines(grants: readonly EndingGrant[], fleets: readonly 
   const inForce = grants.filter(({ registrar }) => !isNobody(registrar));
   // Group the grants and fleets once instead of searching them for each grant: validators run this every few seconds,
   // and registrars can create any number of fleets.
-  const byRegistrar = groupedBy(inForce, ({ registrar }) => registrar);
-  const byGrant = groupedBy(fleets, ({ grantId }) => grantId);
+  const byRegistrar = Map.groupBy(inForce, ({ registrar }) => registrar);
+  const byGrant = Map.groupBy(fleets, ({ grantId }) => grantId);
   return inForce.flatMap((grant) => {
     const { grantId, registrar, indexes, expiry } = grant;
     const scopes = [...grant.scopes];
@@ -143,14 +142,14 @@ export function mostUrgent(all: readonly Deadline[], now: number): Deadline[] {
     .filter(({ registrar, ends }) => registrar === undefined || now < ends + REPORTED_SECONDS)
     .toSorted((a, b) => a.ends - b.ends);
   // Apply the limit per state and interleave the registrars, so that no state or registrar crowds out other warnings.
-  const groups = groupedBy(reported, (one) => `${one.subject} ${stateOf(one, now)}`);
+  const groups = Map.groupBy(reported, (one) => `${one.subject} ${stateOf(one, now)}`);
   const shown = new Set([...groups.values()].flatMap((group) => inTurns(group).slice(0, MOST_OF_SUBJECT)));
   return reported.filter((one) => shown.has(one));
 }
 
 /** Returns the first deadline of each registrar, then the second of each, and so on. */
 function inTurns(all: readonly Deadline[]): Deadline[] {
-  return [...groupedBy(all, ({ registrar }) => registrar).values()]
+  return [...Map.groupBy(all, ({ registrar }) => registrar).values()]
     .flatMap((own) => [...own.entries()])
     .toSorted(([a], [b]) => a - b)
     .map(([, one]) => one);

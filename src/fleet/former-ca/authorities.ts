@@ -4,7 +4,6 @@
  */
 import type { KeyObject } from "node:crypto";
 
-import { groupedBy } from "../../base/collections/maps.js";
 import { MAXIMUM_FILE_ENTRIES, readCertificateFile } from "../../base/encoding/files/certificate-file.js";
 import { readingObject } from "../../base/encoding/files/der-objects.js";
 import { Refusal } from "../../base/encoding/refusal.js";
@@ -104,7 +103,7 @@ export class FormerAuthorities {
       return key === undefined ? [] : [{ ...one, key }];
     });
     [this.certificates, this.#now] = [certificates, now];
-    this.#byName = groupedBy(authorities, ({ subject }) => issuerName(subject));
+    this.#byName = Map.groupBy(authorities, ({ subject }) => issuerName(subject));
     this.#crls = crls.map((crl) => {
       const signers = (this.#byName.get(crl.issuer) ?? []).filter(({ key }) => isSignedBy(crl, key));
       return { ...crl, signers, doubt: signers.length === 0 ? UNSIGNED : stalenessOf(crl, now) };

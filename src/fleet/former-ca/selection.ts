@@ -2,7 +2,6 @@
  * Selects the devices among all certificates that a former CA has issued (docs/protocol/device-lists.md). Its export
  * also has authorities, servers, and several certificates of one device.
  */
-import { groupedBy } from "../../base/collections/maps.js";
 import type { ListOptions } from "../inventory/device-list.js";
 import type { ListedDevice } from "../inventory/device-table.js";
 import type { Role } from "../inventory/headings.js";
@@ -57,7 +56,7 @@ export async function selectDevices(
 ): Promise<Selection> {
   const list = await readCertificateList(source, roles, options, formerCa, now);
   const { selected, leftOut, merged, newest } = sortOut(list, formerCa.earlier);
-  const byName = groupedBy(newest, ({ commonName }) => commonName);
+  const byName = Map.groupBy(newest, ({ commonName }) => commonName);
   const isShared = (name: string) => byName.get(name)?.length !== 1 || formerCa.earlier?.hasCommonName(name);
   const rekeyed = rekeyedAmong(selected, list);
   const rows = leftOut.reduce((sum, { count }) => sum + count, selected.length);

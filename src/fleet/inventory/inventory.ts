@@ -5,7 +5,6 @@
  */
 import { join } from "node:path";
 
-import { groupedBy } from "../../base/collections/maps.js";
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import { type BatchFacts, type BatchFolder, decodeRecord } from "../batch-folder.js";
 import { type SerialNumbers, storedSerials } from "../serial-file.js";
@@ -147,7 +146,7 @@ class FolderInventory implements Inventory {
 
   async devicesAt(indexes: readonly number[], selection: BatchSelection = {}): Promise<Map<number, InventoryDevice>> {
     const [batches, devices] = [this.#selected(selection), new Map<number, InventoryDevice>()];
-    for (const [batch, own] of groupedBy(indexes, (index) => batches.find((one) => contains(one, index)))) {
+    for (const [batch, own] of Map.groupBy(indexes, (index) => batches.find((one) => contains(one, index)))) {
       if (batch === undefined) continue;
       const file = await fileOf(batch.folder);
       try {
@@ -171,7 +170,7 @@ class FolderInventory implements Inventory {
   ): Promise<LabelMatch[][]> {
     const all = texts.map((): LabelMatch[] => []);
     for (const by of labels) {
-      const matches = groupedBy(all, (_, at) => comparable(by, texts[at]));
+      const matches = Map.groupBy(all, (_, at) => comparable(by, texts[at]));
       matches.delete(undefined);
       if (matches.size === 0) continue;
       const hashes = new Set([...matches.keys()].map((value) => hashOf(by, value as string)));
@@ -291,7 +290,7 @@ class FolderInventory implements Inventory {
 /** Sorts positions, and groups them by their block. */
 function inBlocks(positions: readonly number[]): Iterable<readonly number[]> {
   const sorted = [...new Set(positions)].sort((one, other) => one - other);
-  return groupedBy(sorted, (position) => Math.floor(position / BLOCK_ROWS)).values();
+  return Map.groupBy(sorted, (position) => Math.floor(position / BLOCK_ROWS)).values();
 }
 
 function contains({ facts: { base, count } }: Batch, index: number): boolean {

@@ -122,8 +122,7 @@ async function readPart(zip: ZipFile, entry: Entry, visitor: XmlVisitor): Promis
   let decoder: TextDecoder | undefined;
   for await (const piece of (await zip.openReadStreamPromise(entry)) as AsyncIterable<Buffer>) {
     decoder ??= new TextDecoder(encodingOf(piece));
-    // `zlib.crc32` exists since Node 20.15. Older versions skip the checksum.
-    checksum = zlib.crc32?.(piece, checksum) ?? entry.crc32;
+    checksum = zlib.crc32(piece, checksum);
     untagged += piece.length;
     parser.write(decoder.decode(piece, { stream: true }));
     if (untagged > MAXIMUM_TOKEN) throw new Error(`more than ${MAXIMUM_TOKEN} bytes without a tag`);

@@ -1,5 +1,4 @@
 /** Finds the few name spaces that a registrar has to be granted for the names and usages of a profile. */
-import { groupedBy } from "../../base/collections/maps.js";
 import { covers, grantOptions, nameSpaceOfScope, scopeOfNameSpace } from "../../ca/core/names/name-grants.js";
 import { applyProfile } from "../../ca/core/profiles/device-profile.js";
 import { type CertificateProfile, columnsOf } from "../../ca/core/profiles/profile.js";
@@ -17,7 +16,7 @@ export function optionsToGrant(profile: CertificateProfile, names: Iterable<stri
   const { ungranted } = applyProfile({ profile, cells, rights: () => ({ registrar: "", grants: [] }) }, 0);
   const prefixes = ungranted.filter((space) => /[^=]\*$/.test(space));
   const spaces = new Set([...names].map((name) => prefixes.find((prefix) => covers(prefix, name)) ?? name));
-  const kinds = groupedBy([...spaces], (space) => space.slice(0, space.indexOf("=")));
+  const kinds = Map.groupBy([...spaces], (space) => space.slice(0, space.indexOf("=")));
   const few = [...kinds.values()].flatMap((all) => {
     if (all.length <= SINGLE_VALUES || all.some(isOfUsages)) return all;
     const prefix = all.reduce(commonPrefix);

@@ -1,5 +1,4 @@
 /** Continues an interrupted hold or release without undoing what was ordered after it. */
-import { groupedBy } from "../../base/collections/maps.js";
 import { WORD_BITS } from "../../ca/core/drl.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { entriesOf, hasDevice } from "../../ledger/bitmap.js";
@@ -20,7 +19,7 @@ export async function holdEventsAfter(
   const read: LogReader = (addresses, first, last) => logsOf(endpoint, addresses, first, last, topics);
   const ask = (first: number, last: number) => logsOfPlaces(places.all, read, first, last, []);
   const [decode, newest] = [placesDecoder(places, undefined), await endpoint.newestBlock()];
-  const byWord = groupedBy(indexes, (index) => Math.floor(index / WORD_BITS));
+  const byWord = Map.groupBy(indexes, (index) => Math.floor(index / WORD_BITS));
   const found = new Map<number, HoldEvent[]>();
   for await (const logs of new BlockRanges(newest + 1).read(block + 1, newest, ask)) {
     for (const event of logs.map(decode)) {

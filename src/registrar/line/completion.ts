@@ -2,7 +2,6 @@
  * The second half of a round: waits until a batch is final, sends its names and codes, and builds the answers. It runs
  * beside the next round, whose transaction makes the next block on a chain that mines on demand.
  */
-import { groupedBy } from "../../base/collections/maps.js";
 import { pause } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
@@ -126,7 +125,7 @@ async function codesOf(
 ): Promise<Map<number, GivenCode>> {
   const { base, scope, registered } = batch.facts;
   const codes = new Map<number, GivenCode>();
-  for (const [lifetimeSeconds, own] of groupedBy([...placements], ([order]) => order.codeSeconds)) {
+  for (const [lifetimeSeconds, own] of Map.groupBy([...placements], ([order]) => order.codeSeconds)) {
     if (lifetimeSeconds === undefined) continue;
     if (isContinued) await untilNextSecond();
     const authors = new Map(
@@ -139,7 +138,7 @@ async function codesOf(
       lifetimeSeconds,
       indexes: [...authors.keys()].sort((one, other) => one - other),
       async note(hashes) {
-        const byAuthor = [...groupedBy(hashes, ({ index }) => authors.get(index) as string)];
+        const byAuthor = [...Map.groupBy(hashes, ({ index }) => authors.get(index) as string)];
         await Promise.all(byAuthor.map(([author, some]) => noteCodes(registrar.folder, author, "code", some)));
       },
     };

@@ -1,5 +1,4 @@
 /** Gathers the simultaneous requests of `add` into rounds. README.md in the folder above has the design. */
-import { groupedBy } from "../../base/collections/maps.js";
 import { Batcher } from "../../base/runtime/batcher.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
@@ -44,7 +43,7 @@ class Line {
 
   /** Resolves when the orders are mined or have failed. Never rejects. */
   async #round(all: readonly Order[]): Promise<void> {
-    for (const [fleetId, orders] of groupedBy(all, ({ request }) => request.fleet)) {
+    for (const [fleetId, orders] of Map.groupBy(all, ({ request }) => request.fleet)) {
       const undecided = new Set(orders);
       const failed = (order: Order, error: unknown): void => {
         if (undecided.delete(order)) this.#open.get(order)?.reject(error);

@@ -3,7 +3,6 @@ import { randomBytes } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { groupedBy } from "../../base/collections/maps.js";
 import { hasCode } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { retry } from "../../base/runtime/retry.js";
@@ -61,7 +60,7 @@ export class Round {
     await keepProfileOnLine(this.#turn, this.#connection, fleetId);
     const registered = new Set(inventory.batches.flatMap(({ name, facts }) => (facts.registered ? [name] : [])));
     const isPlaced = ({ attempt }: Order): boolean => registered.has(attempt.earlier?.batch ?? "");
-    for (const [name, own] of groupedBy(orders.filter(isPlaced), ({ attempt }) => attempt.earlier?.batch ?? "")) {
+    for (const [name, own] of Map.groupBy(orders.filter(isPlaced), ({ attempt }) => attempt.earlier?.batch ?? "")) {
       const placements = new Map(own.map((order) => [order, order.attempt.earlier as Placement]));
       const batch = await openBatchFolder(batchPath(this.#turn.registrar, name));
       this.#outcomes.mined({ name, batch, block: 0, fleet, placements, isContinued: true });

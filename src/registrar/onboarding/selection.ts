@@ -1,5 +1,4 @@
 /** Selects the devices whose tokens a request of `onboard` returns, and those among them that get new ones. */
-import { groupedBy } from "../../base/collections/maps.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { JOIN_METHOD } from "../../base/statements/cose.js";
@@ -53,7 +52,7 @@ export async function selectDevices(
   const standing = reissue === true ? await readStanding(issuing) : undefined;
   const all = [...chosen.values()].sort((one, other) => one.index - other.index);
   const [batches, without]: [SelectedBatch[], InventoryDevice[]] = [[], []];
-  for (const [batchName, devices] of groupedBy(
+  for (const [batchName, devices] of Map.groupBy(
     all.filter(({ index }) => !revoked.has(index)),
     ({ batch }) => batch,
   )) {

@@ -6,7 +6,6 @@ import { existsSync } from "node:fs";
 
 import { utf8ToBytes } from "@noble/hashes/utils.js";
 
-import { groupedBy } from "../../base/collections/maps.js";
 import * as v from "../../base/encoding/schema.js";
 import { makeFolder } from "../../base/runtime/atomic-file.js";
 import { hasCode } from "../../base/runtime/errors.js";
@@ -72,7 +71,7 @@ async function readPage(sealer: Sealer, batch: BatchFolder, page: number): Promi
 /** The caller has the folder's turn. */
 export async function saveTokens(sealer: Sealer, batch: BatchFolder, tokens: readonly StoredToken[]): Promise<void> {
   await makeFolder(batch.file(FOLDER));
-  for (const [page, own] of groupedBy(tokens, ({ index }) => pageOf(batch, index))) {
+  for (const [page, own] of Map.groupBy(tokens, ({ index }) => pageOf(batch, index))) {
     const merged = new Map([...(await readPage(sealer, batch, page)), ...own].map((one) => [one.index, one]));
     await sealer.write(pathOf(batch, page), PURPOSE, utf8ToBytes(JSON.stringify([...merged.values()])));
   }

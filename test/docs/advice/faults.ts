@@ -1,7 +1,6 @@
 /** Compares the commands and options of a text with the program. */
 import type { Command, Option } from "commander";
 
-import { groupedBy } from "../../../src/base/collections/maps.js";
 import { commandsFrom, wordsOf } from "../../../src/cli/help/help.js";
 import { rulesOf } from "../../../src/cli/option-check.js";
 import { type Mention, isOption, isPlain, mentionFinder, subcommand } from "./mentions.js";
@@ -50,7 +49,7 @@ export class AdviceChecker {
       const options = [program, ...commandsFrom(command)].flatMap((one) => one.options);
       this.#options.set(
         command,
-        groupedBy(options, ({ long }) => long),
+        Map.groupBy(options, ({ long }) => long),
       );
     }
   }

@@ -1,7 +1,6 @@
 /** Finds the command lines and the bare options in a sentence. */
 import type { Command } from "commander";
 
-import { groupedBy } from "../../../src/base/collections/maps.js";
 import { commandsFrom } from "../../../src/cli/help/help.js";
 
 export interface Mention {
@@ -36,7 +35,9 @@ const CONTINUED = /^ (again|with|without)\b/;
 /** Returns a function that lists the mentions of a sentence. */
 export function mentionFinder(program: Command): (sentence: string) => Mention[] {
   // Groups come first, as the likeliest meaning of a name.
-  const byName = groupedBy([...new Set([...program.commands, ...commandsFrom(program)])], (command) => command.name());
+  const byName = Map.groupBy([...new Set([...program.commands, ...commandsFrom(program)])], (command) =>
+    command.name(),
+  );
 
   function inCode(line: string, isStep: boolean): Mention[] {
     const all: string[] = line.match(WORD) ?? [];

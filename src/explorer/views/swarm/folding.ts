@@ -1,5 +1,4 @@
 /** Divides the devices among a limited number of clusters and cells, so that the picture's data has a limited size. */
-import { groupedBy } from "../../../base/collections/maps.js";
 import type { Database } from "../../database.js";
 import { type Parameters, wholeNumber } from "../../parameters.js";
 import { type Query, notFound } from "../../query.js";
@@ -141,7 +140,7 @@ function batchesOf(database: Database): Batches {
   const kept = keptBatches.get(database);
   if (kept !== undefined && kept.stamp === stamp) return kept;
   const all = database.all<Batch>("SELECT fleetId, base, count FROM batches ORDER BY base");
-  const batches = { stamp, all, byFleet: groupedBy(all, ({ fleetId }) => fleetId) };
+  const batches = { stamp, all, byFleet: Map.groupBy(all, ({ fleetId }) => fleetId) };
   keptBatches.set(database, batches);
   return batches;
 }
