@@ -59,7 +59,7 @@ export interface Ended {
 
 /** TEST_PROGRAM names a released program, and TEST_NODE another Node. */
 function programFor({ TEST_PROGRAM, TEST_NODE = process.execPath }: Record<string, string>): string[] {
-  // 0.4.0 and 0.5.0 cannot sign with the SQLite of Node 22.18, so they get the engine that they use on Node 20.
+  // Released programs write with SQLite in WebAssembly, as on Node 20, so that upgrades start from that engine's files.
   return TEST_PROGRAM === undefined ? [TEST_NODE, MAIN] : [TEST_NODE, "--no-experimental-sqlite", TEST_PROGRAM];
 }
 

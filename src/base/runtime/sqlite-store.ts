@@ -35,9 +35,9 @@ export const SUSPECT_SUFFIX = ".suspect";
 const CACHE_KILOBYTES = 8_192;
 /** Milliseconds of writes after which a transaction ends, so that the event loop can turn. */
 const TRANSACTION_MILLISECONDS = 10;
-/** Messages of SQLite (`sqlite3_errstr`) and of its WebAssembly package whose cause is the disk, memory or a lock. */
+/** Messages of SQLite (`sqlite3_errstr`) whose cause is the disk, memory or a lock. */
 const MACHINE_FAULT =
-  /disk I\/O error|database is locked|locking protocol|(unable to|could not) open|readonly database|permission denied|out of memory/i;
+  /disk I\/O error|database is locked|locking protocol|unable to open|readonly database|permission denied|out of memory/i;
 
 interface Write {
   readonly work: () => unknown;
@@ -68,11 +68,11 @@ export class SqliteStore {
    * @param schema statements that can be repeated (`CREATE TABLE IF NOT EXISTS`)
    * @throws SwarmkeepError `database-failed`, and file errors
    */
-  static async open(path: string, schema: string, engine = openSqlite): Promise<SqliteStore> {
+  static async open(path: string, schema: string): Promise<SqliteStore> {
     let [file, sqlite]: [FileHandle?, Sqlite?] = [];
     try {
       file = await open(path, "a", PRIVATE_FILE);
-      sqlite = await engine(path);
+      sqlite = await openSqlite(path);
       sqlite.exec(`PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;
         PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -${CACHE_KILOBYTES}; PRAGMA temp_store = MEMORY;
         BEGIN; ${schema}; PRAGMA user_version = 1; COMMIT; PRAGMA synchronous = OFF`);
@@ -94,8 +94,7 @@ export class SqliteStore {
     const statement: SqliteStatement = {
       run: (...values) => this.#watched(() => prepared.run(...values)),
       all: (...values) => this.#watched(() => prepared.all(...values)),
-      // Use `all`, because the WebAssembly `get` leaves the statement open, which would block checkpoints.
-      get: (...values) => this.#watched(() => prepared.all(...values)[0]),
+      get: (...values) => this.#watched(() => prepared.get(...values)),
     };
     this.#statements.set(sql, statement);
     return statement;
@@ -276,9 +275,7 @@ export function isBeingCopied(path: string): boolean {
   return copying !== undefined && Date.now() - copying.mtimeMs <= POSTPONED.milliseconds;
 }
 
-/**
- * Whether an error reports a corrupt database. Matches the message, because the WebAssembly build has no error codes.
- */
+/** Whether an error reports a corrupt database. Matches the message, which the errors of this file repeat. */
 export function isDamage(error: unknown): boolean {
   return /disk image is malformed|malformed database schema|file is not a database|unsupported file format/.test(
     String(error),

@@ -1,6 +1,6 @@
 /**
  * The inventory of a batch: one file, replaced as a whole, so that readers need no lock and a crash leaves the old or the
- * new one. SQLite in WebAssembly is not used because its readers take a lock, which outlasts a killed process.
+ * new one.
  *
  * ```
  * blocks   gzip of a JSON list of 256 rows, each [serial, MAC, name, other cells...], in the order of the devices
