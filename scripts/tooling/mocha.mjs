@@ -9,7 +9,6 @@ import { parseArgs } from "node:util";
 
 import Mocha from "mocha";
 
-import "./mocha-imports.cjs";
 import { citedTitles, pathOf, testsTitled } from "./test-promises.mjs";
 import { reportRun, testsOf } from "./test-report.mjs";
 import "./typescript.mjs";

@@ -12,12 +12,9 @@ import { override } from "./override.js";
 /** Mocha's default leaves one core idle. Each process has networks of its own, so memory limits their number. */
 const JOBS = Math.min(availableParallelism(), 4);
 
-const IMPORTS = new URL("../mocha-imports.cjs", import.meta.url).href;
-
 const testMocha: TaskOverrideActionFunction = async (args, hre, runSuper) => {
-  await import(IMPORTS);
   const parallel = args["testFiles"].length === 0 && JOBS > 1;
-  hre.config.test.mocha = { parallel, jobs: JOBS, require: [IMPORTS], ...hre.config.test.mocha };
+  hre.config.test.mocha = { parallel, jobs: JOBS, ...hre.config.test.mocha };
   return runSuper(args);
 };
 
