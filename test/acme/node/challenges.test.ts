@@ -300,7 +300,7 @@ describe("challenges", () => {
       return { cert: readFileSync(cert), key: readFileSync(key) };
     };
     let [protocol, asked] = ["acme-tls/1", ""];
-    // Node 22.18 throws if the callback selects a protocol that the client has not offered.
+    // Node throws if the callback selects a protocol that the client has not offered.
     const ALPNCallback = ({ servername, protocols }: { servername: string; protocols: string[] }) => {
       asked = servername;
       return protocols.find((offered) => offered === protocol);
