@@ -1,5 +1,5 @@
 /**
- * Node's built-in SQLite. It also opens the databases that versions up to 0.6.0 wrote with `node-sqlite3-wasm`, and ignores
+ * Node's built-in SQLite. It also opens the databases that earlier versions wrote with `node-sqlite3-wasm`, and ignores
  * the folder `NAME.lock` that a kill left beside them.
  */
 
