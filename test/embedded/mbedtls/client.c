@@ -110,6 +110,32 @@ static int get(mbedtls_ssl_context *tls, const char *name) {
   return count < 0 ? count : 0;
 }
 
+/*
+ * A flight leaves in one piece. A forged certificate leaves an error in OpenSSL's queue, so that nginx resets the
+ * connection instead of answering if it then has to wait for the next record.
+ */
+static uint8_t flight[8192];
+static size_t flight_size;
+
+static int hold(void *net, const unsigned char *data, size_t size) {
+  (void)net;
+  if (size > sizeof flight - flight_size) abort();
+  memcpy(flight + flight_size, data, size);
+  flight_size += size;
+  return (int)size;
+}
+
+static int send_flight(void *net) {
+  const int count = flight_size == 0 ? 0 : mbedtls_net_send(net, flight, flight_size);
+  flight_size = 0;
+  return count;
+}
+
+static int receive(void *net, unsigned char *out, size_t size) {
+  const int count = send_flight(net);
+  return count < 0 ? count : mbedtls_net_recv(net, out, size);
+}
+
 static void call(bool is_mqtt) {
   const char *port = word(), *name = word(), *topic = is_mqtt ? word() : "", *payload = is_mqtt ? word() : "";
   mbedtls_net_context net;
@@ -118,8 +144,9 @@ static void call(bool is_mqtt) {
   mbedtls_ssl_init(&tls);
   if (mbedtls_ssl_setup(&tls, &config) != 0 || mbedtls_ssl_set_hostname(&tls, name) != 0) abort();
   if (mbedtls_net_connect(&net, "127.0.0.1", port, MBEDTLS_NET_PROTO_TCP) != 0) abort();
-  mbedtls_ssl_set_bio(&tls, &net, mbedtls_net_send, mbedtls_net_recv, NULL);
+  mbedtls_ssl_set_bio(&tls, &net, is_mqtt ? mbedtls_net_send : hold, receive, NULL);
   const int error = is_mqtt ? mqtt_publish(&tls, topic, (const uint8_t *)payload, strlen(payload)) : get(&tls, name);
+  (void)send_flight(&net);
   if (error == 0) {
     puts(mbedtls_ssl_get_version(&tls));
   } else if (error == MBEDTLS_ERR_X509_CERT_VERIFY_FAILED) {
