@@ -22,8 +22,8 @@ jobs:
       matrix:
         shard: [1, 2, 3, 4]
     container:
-      # Root on Debian 12, whose package names .ci/run uses, with the oldest supported Node.
-      image: node:20-bookworm
+      # Root on Debian 12, whose package names .ci/run uses.
+      image: node:26-bookworm
       # Tests create network namespaces, mount file systems and listen on ::1. Some wait for the end of orphaned
       # processes, which an init process has to reap.
       options: --privileged --init --shm-size 2g --sysctl net.ipv6.conf.all.disable_ipv6=0
@@ -40,7 +40,8 @@ jobs:
         run: chown -R root:root .
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
+          check-latest: true
           cache-dependency-path: |
             .ci/run
             test/e2e/clients/cert-manager/go.sum
@@ -61,6 +62,18 @@ jobs:
             /root/.cache/swarmkeep-tests/step-ca-*
           key: tests-${{ matrix.shard }}-${{ hashFiles('.ci/run', 'package-lock.json', 'contracts/**', 'test/e2e/released-program.ts', 'test/node-versions.ts') }}
           restore-keys: tests-${{ matrix.shard }}-
-      - run: npm install --global npm@11.19.1
+      - name: Install the toolchains that Debian 12 lacks
+        run: |
+          micromamba create -y -p /opt/toolchains -c conda-forge gcc_impl_linux-64=16 gxx_impl_linux-64=16 cmake=4.4 \
+            python=3.15 openjdk=25 rust
+          # Only these programs, since the environment also has its own openssl and curl.
+          ln -s /opt/toolchains/bin/cmake /opt/toolchains/bin/python3 /opt/toolchains/bin/java /opt/toolchains/bin/cargo \
+            /opt/toolchains/bin/rustc /usr/local/bin/
+          # The compilers use Debian's headers and libraries.
+          for name in cc c++ gcc g++; do
+            printf '#!/bin/sh\nexec /opt/toolchains/bin/x86_64-conda-linux-gnu-%s --sysroot=/ %s "$@"\n' "$name" \
+              "-idirafter /usr/include/x86_64-linux-gnu -B/usr/lib/x86_64-linux-gnu" >"/usr/local/bin/$name"
+            chmod +x "/usr/local/bin/$name"
+          done
       # The home folder that the runner provides belongs to another user too.
       - run: HOME=/root .ci/run --all --shard ${{ matrix.shard }}/${{ strategy.job-total }}
