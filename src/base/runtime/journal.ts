@@ -6,13 +6,14 @@
  * A journal is a folder of segments, `<first sequence number>.journal`; records are numbered from 1 without gaps. The
  * format is in `journal-format.ts`. The lock of the data folder ensures that only one process uses a journal.
  */
-import { type FileHandle, open, readFile, readdir, rm } from "node:fs/promises";
+import { type FileHandle, readFile, readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 import { PRIVATE_FILE, makeFolder, syncFolder } from "./atomic-file.js";
 import { SwarmkeepError, fileError } from "./errors.js";
 import { failpoint } from "./failpoint.js";
 import { MAXIMUM_RECORD, SEGMENT_HEADER, encodeRecord, scanRecord } from "./journal-format.js";
+import { openLasting } from "./lasting-file.js";
 import { WorkQueue } from "./work-queue.js";
 
 export interface JournalRecord {
@@ -290,7 +291,7 @@ async function listSegments(folder: string): Promise<number[]> {
 
 async function createSegment(folder: string, first: number): Promise<FileHandle> {
   failpoint("journal.before-segment");
-  const handle = await open(segmentPath(folder, first), "w", PRIVATE_FILE);
+  const handle = await openLasting(segmentPath(folder, first), "w", PRIVATE_FILE);
   try {
     await handle.writeFile(SEGMENT_HEADER);
     await handle.sync();
@@ -304,7 +305,7 @@ async function createSegment(folder: string, first: number): Promise<FileHandle>
 }
 
 async function reopenSegment(path: string, end: number): Promise<FileHandle> {
-  const handle = await open(path, "r+");
+  const handle = await openLasting(path, "r+");
   try {
     if ((await handle.stat()).size > end) {
       failpoint("journal.before-truncate");

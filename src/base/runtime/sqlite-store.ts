@@ -8,12 +8,13 @@
  * The lock of the data folder ensures that only one process uses the files.
  */
 import { appendFileSync, fstatSync, rmSync, statSync } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { PRIVATE_FILE, syncFolder } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
+import { openLasting } from "./lasting-file.js";
 import { type Sqlite, type SqliteStatement, openSqlite } from "./sqlite.js";
 
 /**
@@ -71,13 +72,13 @@ export class SqliteStore {
   static async open(path: string, schema: string): Promise<SqliteStore> {
     let [file, sqlite]: [FileHandle?, Sqlite?] = [];
     try {
-      file = await open(path, "a", PRIVATE_FILE);
+      file = await openLasting(path, "a", PRIVATE_FILE);
       sqlite = await openSqlite(path);
       sqlite.exec(`PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;
         PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -${CACHE_KILOBYTES}; PRAGMA temp_store = MEMORY;
         BEGIN; ${schema}; PRAGMA user_version = 1; COMMIT; PRAGMA synchronous = OFF`);
       await syncFolder(dirname(path));
-      return new SqliteStore(path, sqlite, file, await open(`${path}-wal`, "r+"));
+      return new SqliteStore(path, sqlite, file, await openLasting(`${path}-wal`, "r+"));
     } catch (error) {
       sqlite?.close();
       await file?.close();

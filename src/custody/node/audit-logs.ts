@@ -176,9 +176,14 @@ class KeyLog {
   static async open(folder: string, firstHash: Uint8Array): Promise<KeyLog> {
     const journal = await openJournal(folder, { segmentBytes: SEGMENT_BYTES });
     let [hash, first]: [Uint8Array, number | undefined] = [firstHash, undefined];
-    for await (const { sequence, payload } of journal.replay()) {
-      first ??= sequence;
-      hash = payload;
+    try {
+      for await (const { sequence, payload } of journal.replay()) {
+        first ??= sequence;
+        hash = payload;
+      }
+    } catch (error) {
+      await journal.close();
+      throw error;
     }
     return new KeyLog(journal, first === undefined ? hash : hashOfEntry(hash), first ?? 1);
   }

@@ -10,11 +10,12 @@
  * ```
  */
 import { createHash } from "node:crypto";
-import { type FileHandle, open } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
 
 import * as v from "../../base/encoding/schema.js";
 import { SwarmkeepError, fileError, systemCode } from "../../base/runtime/errors.js";
+import { openLasting } from "../../base/runtime/lasting-file.js";
 import { LABELS, type Label, comparable } from "./labels.js";
 
 export const INVENTORY_FILE = "inventory.bin";
@@ -113,7 +114,7 @@ export interface InventoryFile {
 export async function openInventoryFile(path: string, count: number): Promise<InventoryFile | undefined> {
   let handle: FileHandle;
   try {
-    handle = await open(path, "r");
+    handle = await openLasting(path, "r");
   } catch (error) {
     if (systemCode(error) === "ENOENT") return undefined;
     throw fileError(path, error);

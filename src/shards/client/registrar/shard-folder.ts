@@ -18,6 +18,7 @@ import { join } from "node:path";
 import * as v from "../../../base/encoding/schema.js";
 import { makeFolder, readIfPresent, replaceErasing, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError, fileError } from "../../../base/runtime/errors.js";
+import { openLasting } from "../../../base/runtime/lasting-file.js";
 import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { collectionName, mapOfCollection, type MapName } from "../../core/messages.js";
 import { hmac, u64, wipe } from "../../../base/runtime/kdf.js";
@@ -202,7 +203,7 @@ export async function openEntryFile(
   { shards, generated }: Pick<Run, "shards" | "generated">,
 ): Promise<EntryFile> {
   await makeFolder(path);
-  const file: FileHandle = await open(join(path, ENTRIES_FILE), "a+", 0o600);
+  const file = await openLasting(join(path, ENTRIES_FILE), "a+", 0o600);
   const length = recordLength(shards);
   // Truncate by path, because Windows cannot truncate through a handle opened for appending.
   await truncate(join(path, ENTRIES_FILE), generated * length);
