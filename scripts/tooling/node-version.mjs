@@ -1,5 +1,5 @@
 // Exits with one sentence if Node is older than `engines` allows. The tools' own messages are longer and appear later.
-// Old versions have to parse this file.
+// Older versions of Node have to be able to parse this file.
 import { readFileSync } from "node:fs";
 
 const { engines } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));

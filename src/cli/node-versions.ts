@@ -1,4 +1,7 @@
-/** The supported versions of Node, which `engines` of package.json and the README name too. Old versions have to parse this file. */
+/**
+ * The supported versions of Node, which `engines` of package.json and the README name too. Older versions of Node have to
+ * be able to parse this file.
+ */
 
 const OLDEST_MAJOR = 26;
 /** Exit code for problems of the environment (src/base/runtime/errors.ts). */

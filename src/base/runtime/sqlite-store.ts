@@ -276,7 +276,7 @@ export function isBeingCopied(path: string): boolean {
   return copying !== undefined && Date.now() - copying.mtimeMs <= POSTPONED.milliseconds;
 }
 
-/** Whether an error reports a corrupt database. Matches the message, which the errors of this file repeat. */
+/** Whether an error reports a corrupt database. Matches the message, so it also recognises errors that wrap SQLite's. */
 export function isDamage(error: unknown): boolean {
   return /disk image is malformed|malformed database schema|file is not a database|unsupported file format/.test(
     String(error),
