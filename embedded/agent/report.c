@@ -36,7 +36,7 @@ static const remedy OWN[] = {
     {"state-damaged", MACHINE,
      "Try again, with the version that wrote them. Otherwise remove state.0 and state.1, " NEW_TOKEN},
     {"folder-locked", MACHINE, "Stop that process first, or choose another folder with --data."},
-    {"file-missing", MACHINE, "Check the path. The agent creates only its last folder, not the folders above it."},
+    {"file-missing", MACHINE, "Check the path. For --data and --out, the parent folder has to exist."},
     {"file-forbidden", MACHINE, "Give the agent's account access to that path, on a writable file system."},
     {"file-exposed", MACHINE, "If you trust its content, give it to the agent's account, with mode 0700 or 0600."},
     {"file-too-large", MACHINE, "Check that the path refers to the right file."},
