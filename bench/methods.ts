@@ -52,7 +52,10 @@ ${localParameters()}
 
 A **rotating local mesh** also has epochs of 20 s and a probation of one head. The mesh of \`up\` has that
 command's defaults, which are the local parameters with heads that last an hour and two hours of unbonding.
-Where many devices ask, each has its own address, so the limits for one address do not slow them.`;
+Where many devices ask, each has its own address, so the limits for one address do not slow them.
+
+**Swarmkeep now needs Node 26, which takes more memory.** With 26.15.1, one run gave 98 MB for \`agentResidentMegabytes\` and
+138 MB for \`validatorResidentMegabytes\`. No other row has been measured with it.`;
 
 export const METHODS: readonly Method[] = [
   {
