@@ -24,7 +24,7 @@ import { parseCustodian, parseTarget } from "../src/custody/client/new-key.js";
 import { parseUser } from "../src/custody/core/users.js";
 import { formatTokenFile, parseTokenFile } from "../src/committee/client/token-file.js";
 import { parseHours } from "../src/custody/core/hours.js";
-import { parseCount, parseDuration, parseFleet } from "../src/base/runtime/option-values.js";
+import { parseCount, parseDuration } from "../src/base/runtime/option-values.js";
 import { parseEther } from "../src/base/statements/ether.js";
 import { formatNetworkKey, parseNetworkKey } from "../src/shards/store/ipfs-node.js";
 import { SwarmkeepError } from "../src/base/statements/errors.js";
@@ -89,7 +89,6 @@ export async function textTargets(): Promise<readonly FuzzTarget[]> {
     textTarget("parseUser", "device:258", parseUser),
     textTarget("parseEther", "0.5 ETH", parseEther),
     textTarget("parseAddress", account, (text) => parseAddress(text, "--to")),
-    textTarget("parseFleet", "16", parseFleet),
     textTarget("parseCount", "16", (text) => parseCount(text, "--count", 1_000)),
     textTarget("parseHours", "mon-fri 08:00-18:00", parseHours),
     textTarget("parseDuration", "90m", (text) => parseDuration(text, "--for")),

@@ -14,7 +14,7 @@ export function register(group: Command): void {
     )
     .argument("<name>", "name of the device's new context")
     .option("--scope <scope>", "scope of its certificate; by default the first one of the registrar's grants")
-    .option("--fleet <number>", "fleet to add it to; by default a new one")
+    .option("--fleet <fleet>", "fleet to add it to; by default a new one")
     .action(
       action<NewDeviceOptions>(async (context, options, name = "") => {
         const { newDevice } = await loaded("device new", () => import("../local/new-device.js"));

@@ -30,7 +30,7 @@ export async function grantsAndFleets(ledger: MeshLedger): Promise<Pick<Projecti
  * Parses grant or fleet numbers, sorted and deduplicated.
  * @throws SwarmkeepError `too-many-numbers`, and the errors of `parseCount`
  */
-export function numbersOf(given: readonly (string | bigint)[], flag: string): bigint[] {
+export function numbersOf(given: readonly (string | number | bigint)[], flag: string): bigint[] {
   const numbers = [...new Set(given.map((one) => parseCount(String(one), flag, 2 ** 32 - 1, 1)))];
   if (numbers.length <= MAXIMUM_NUMBERS) return numbers.sort((a, b) => a - b).map(BigInt);
   throw new SwarmkeepError(`one command takes up to ${MAXIMUM_NUMBERS} grants or fleets, not ${numbers.length}`, {

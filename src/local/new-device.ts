@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 
 import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { checkedScope, parseCount } from "../base/runtime/option-values.js";
+import { checkedScope } from "../base/runtime/option-values.js";
 import { register as deviceCommands } from "../commands/device/device.js";
 import { batchPath } from "../registrar/batches.js";
 import { register as fleetCommands } from "../commands/fleet/fleet.js";
@@ -23,6 +23,7 @@ import {
   writeContext,
 } from "../terminal/contexts.js";
 import { progressOf } from "../terminal/progress.js";
+import { fleetNumber } from "../commands/shared/fleet-option.js";
 import { withSharedRegistrar } from "../commands/shared/sessions.js";
 import { expectUndissolved } from "../committee/client/key-standing.js";
 import { withLedger } from "../committee/client/ledger.js";
@@ -43,7 +44,6 @@ export async function newDevice(
 ): Promise<void> {
   checkedContextName(name);
   if (scope !== undefined) checkedScope(scope);
-  if (fleet !== undefined) parseCount(fleet, "--fleet");
   const { globals } = caller;
   const named = globals.named ?? chosen(await readContext(process.env["SWARMKEEP_CONTEXT"] || LOCAL_CONTEXT));
   const ownMesh = named.folders?.[OWN_MESH];
@@ -56,6 +56,7 @@ export async function newDevice(
   const shared = contextOf({ ...globals, named });
   const registrar = { ...shared, dataFolder: () => named.folderOf("registrar") };
   const device = { ...shared, dataFolder: () => folder };
+  const fleetId = fleet === undefined ? undefined : await fleetNumber(registrar, fleet);
   // The prefix avoids accidental clashes with the names of ordinary batches.
   const batch = `single.${name}`;
   const progress = progressOf(globals, process.stderr);
@@ -71,7 +72,7 @@ export async function newDevice(
     });
   }
   const registered = await progress.step("register", async () => {
-    const words = fleet === undefined ? ["register", batch] : ["append", batch, "--fleet", fleet];
+    const words = fleetId === undefined ? ["register", batch] : ["append", batch, "--fleet", String(fleetId)];
     const value = await perform(registrar, fleetCommands, [...words, "--rebase"]);
     return { detail: `device ${String(value["base"])} of fleet ${String(value["fleet"])}`, value };
   });

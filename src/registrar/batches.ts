@@ -35,8 +35,13 @@ export async function openBatch(registrar: RegistrarFolder, name: string, confin
   return batch;
 }
 
+/** Whether a batch or a fleet can have this name. */
+export function isName(name: string): boolean {
+  return typeof name === "string" && /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/.test(name);
+}
+
 export function expectName(name: string): void {
-  if (typeof name === "string" && /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/.test(name)) return;
+  if (isName(name)) return;
   throw new SwarmkeepError(`${JSON.stringify(name)} is not a valid name for a batch`, {
     kind: "usage",
     code: "bad-name",

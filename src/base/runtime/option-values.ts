@@ -19,17 +19,6 @@ export function parseCount(text: string, what: string, maximum = Number.MAX_SAFE
   return value;
 }
 
-/** Parses the argument `<fleet>`, which is easily taken for a batch's name. @throws SwarmkeepError `bad-number` */
-export function parseFleet(text: string): number {
-  if (/^[0-9]+$/.test(text)) return parseCount(text, "<fleet>");
-  throw new SwarmkeepError(`<fleet> must be the number of a fleet, not ${JSON.stringify(text)}`, {
-    kind: "usage",
-    code: "bad-number",
-    advice: "`swarmkeep fleet register` prints the number of a batch's fleet, and `swarmkeep fleet list` shows all.",
-    details: { text },
-  });
-}
-
 /** Limits in seconds. */
 export interface DurationLimits {
   readonly minimum: number;

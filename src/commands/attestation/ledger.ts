@@ -27,10 +27,10 @@ import { writeOutput } from "../../base/runtime/output.js";
 import { expectAgents } from "../../fleet/agent-need.js";
 import { batchesFolder } from "../../fleet/registrar-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { readMeshFile } from "../../base/runtime/mesh-file.js";
-import { parseCount } from "../../base/runtime/option-values.js";
+import { type MeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
 import { refused } from "../../base/statements/errors.js";
 import { type CommandContext, action, describe, readInput } from "../../terminal/command.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { meshFileOf, text, withSharedRegistrar, withValidators } from "../shared/sessions.js";
 
 const MESH_OPTION = ["--mesh <file>", "the mesh file; by default the one in the founder's folder"] as const;
@@ -49,14 +49,14 @@ export function registerFleetPolicy(policy: Command): void {
     .command("set")
     .description("set the appraisal policy of a fleet on the ledger, as its registrar")
     .argument("[file]", "the policy; with --none its devices need not attest")
-    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--fleet <fleet>", FLEET)
     .option("--none", "remove the policy")
     .option("--mesh <file>", "a newer mesh file than that of the registrar's folder")
     .action(action(setPolicy));
   policy
     .command("show")
     .description("show the appraisal policy of a fleet, as in its last final block")
-    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--fleet <fleet>", FLEET)
     .option(...MESH_OPTION)
     .option("--out <file>", "write the policy to this file")
     .action(action(showPolicy));
@@ -69,7 +69,7 @@ interface SetOptions {
 }
 
 async function setPolicy(context: CommandContext, options: SetOptions, file?: string): Promise<void> {
-  const fleetId = parseCount(options.fleet, "--fleet");
+  const fleetId = await fleetNumber(context, options.fleet);
   if ((file === undefined) !== (options.none === true)) {
     throw new SwarmkeepError(file === undefined ? "no policy was given" : "a policy and --none contradict each other", {
       kind: "usage",
@@ -108,8 +108,9 @@ interface ShowOptions {
 }
 
 async function showPolicy(context: CommandContext, options: ShowOptions): Promise<void> {
-  const fleetId = parseCount(options.fleet, "--fleet");
-  await withAttestationLog(await meshFileOf(context, options.mesh), async (log) => {
+  const readMesh = (): Promise<MeshFile> => meshFileOf(context, options.mesh);
+  const fleetId = await fleetNumber(context, options.fleet, { mesh: readMesh });
+  await withAttestationLog(await readMesh(), async (log) => {
     const found = await readFleetAppraisalPolicy(log, BigInt(fleetId), log.block, (digest) =>
       policyInState(log, digest),
     );

@@ -3,12 +3,12 @@ import type { Command } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
-import { parseCount } from "../../base/runtime/option-values.js";
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import { signByAccount } from "../../fleet/registrar.js";
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { fleetNumber } from "../shared/fleet-option.js";
 import { withSharedRegistrar, withValidators } from "../shared/sessions.js";
 import { nowSeconds } from "../shared/trust.js";
 import { withLedger } from "../../committee/client/ledger.js";
@@ -43,7 +43,7 @@ export function registerTrial(policy: Command): void {
     .description("list the devices that a policy would refuse, without setting it; exits with 4 if there are any")
     .argument("<file>", "the policy")
     .option(
-      "--fleet <number>",
+      "--fleet <fleet>",
       "as this fleet's registrar, check the latest evidence that its devices sent to the committee",
     )
     .option("--from <file...>", "judge these files instead: evidence or an event log of each machine")
@@ -89,13 +89,13 @@ async function trial(context: CommandContext, { fleet, from, mesh }: TrialOption
     throw new SwarmkeepError("a trial needs either --fleet or --from", {
       kind: "usage",
       code: "option-missing",
-      advice: "Give the number of the fleet, or files with the evidence of its machines.",
+      advice: "Give the name or number of the fleet, or files with the evidence of its machines.",
     });
   }
   const policy = parsePolicyFile(await readInput(file), file);
   const outcome = await (fleet === undefined
     ? onFiles(policy, from ?? [])
-    : onFleet(context, encodePolicy(policy), parseCount(fleet, "--fleet"), mesh));
+    : onFleet(context, encodePolicy(policy), await fleetNumber(context, fleet), mesh));
   const { judged, unknown, failing } = outcome;
   const lines = failing.map(
     ({ device, file, issued = 0, verdict }) => `${file ?? `device ${device}, as of ${when(issued)}`}: ${verdict}`,

@@ -2,7 +2,7 @@
 import { type Command, Option } from "commander";
 
 import { pause } from "../../base/runtime/clock.js";
-import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { parseDuration } from "../../base/runtime/option-values.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
 import { withLedger } from "../../committee/client/ledger.js";
@@ -14,6 +14,7 @@ import { auditEntries, auditGaps } from "../../registrar/audit/read.js";
 import { openAuditSources } from "../../registrar/audit/sources.js";
 import { AuditStore, collectedUntil } from "../../registrar/audit/store.js";
 import { type CommandContext, action, asSwarmkeepError } from "../../terminal/command.js";
+import { fleetNumber } from "../shared/fleet-option.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
 import { nowSeconds } from "../shared/trust.js";
 import type { DaemonTask } from "./daemon-task.js";
@@ -45,7 +46,7 @@ export function registerAudit(group: Command): void {
     .description(
       "export each issuance, revocation, hold, release and joint shard version, with names, key and who ordered it, and any gaps",
     )
-    .option("--fleet <number>", "only entries of this fleet")
+    .option("--fleet <fleet>", "only entries of this fleet")
     .option("--device <device>", `only entries of this device and its predecessors: ${DEVICE}`)
     .option("--since <time>", "only entries from this time on: a duration such as 2h, a date, or seconds since 1970")
     .option("--until <date>", "only entries before this time, in any form that --since takes")
@@ -170,7 +171,7 @@ async function audit(context: CommandContext, options: AuditOptions): Promise<vo
     const text = options[name];
     return text === undefined ? undefined : sinceOf(text, nowSeconds(), `--${name}`);
   });
-  const fleet = options.fleet === undefined ? undefined : parseCount(options.fleet, "--fleet");
+  const fleet = options.fleet === undefined ? undefined : await fleetNumber(context, options.fleet);
   await withSharedRegistrar(context, async (registrar) => {
     const { folder } = registrar;
     const [device] =

@@ -1,10 +1,10 @@
 /** `swarmkeep fleet common-name`: chooses the common names in the certificates of a fleet's devices. */
 import { type Command, Option } from "commander";
 
-import { parseFleet } from "../../base/runtime/option-values.js";
 import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action } from "../../terminal/command.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { withRegistrar } from "../shared/sessions.js";
 import { withLedger } from "../../committee/client/ledger.js";
 import { updateDeviceSettings } from "../../fleet/device-settings.js";
@@ -25,7 +25,7 @@ export function registerCommonName(group: Command): void {
     .description(
       "choose the common name of each device, which brokers and clouds take as its identity; without an option, show the choice",
     )
-    .argument("<fleet>", "number of the fleet")
+    .argument("<fleet>", FLEET)
     .addOption(new Option("--from-column <heading>", "take it from this column of the inventory").conflicts("pattern"))
     .option("--pattern <name>", "text with {index}, {serial}, {mac}, {name} or other headings in braces: lamp-{serial}")
     .option("--no-pattern", "return to the default, the device's name below swarm.internal")
@@ -33,7 +33,7 @@ export function registerCommonName(group: Command): void {
 }
 
 async function commonName(context: CommandContext, options: CommonNameOptions, fleet = ""): Promise<void> {
-  const fleetId = parseFleet(fleet);
+  const fleetId = await fleetNumber(context, fleet, { what: "<fleet>" });
   const wanted = options.fromColumn === undefined ? options.pattern : `{${options.fromColumn}}`;
   await withRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, async (ledger) => {

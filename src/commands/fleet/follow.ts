@@ -2,10 +2,11 @@
 import type { Command } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { parseDuration } from "../../base/runtime/option-values.js";
 import { stopOnSignal } from "../../base/runtime/signals.js";
 import { quotedText, secondsOf } from "../../base/statements/text.js";
 import { type CommandContext, action } from "../../terminal/command.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
 import { nowSeconds } from "../shared/trust.js";
 import { withLedger } from "../../committee/client/ledger.js";
@@ -25,7 +26,7 @@ export function registerFollow(group: Command): void {
   group
     .command("follow")
     .description("print each certificate and refusal of a fleet as a line of JSON, until stopped")
-    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--fleet <fleet>", FLEET)
     .option("--since <time>", "begin earlier: a duration such as 2h, a date (ISO 8601), or seconds since 1970")
     .option("--once", "print the recorded events, by default all of them, and exit")
     .action(action(follow));
@@ -85,7 +86,7 @@ export async function* linesOf(
 }
 
 async function follow(context: CommandContext, options: FollowOptions): Promise<void> {
-  const fleetId = parseCount(options.fleet, "--fleet");
+  const fleetId = await fleetNumber(context, options.fleet);
   const given = options.since === undefined ? undefined : sinceOf(options.since, nowSeconds());
   await withSharedRegistrar(context, ({ mesh, wallet, folder, address }) =>
     withLedger(mesh, async (ledger) => {

@@ -7,6 +7,7 @@ import { GRANT_COUNTING } from "../../ledger/compat/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action, alignColumns } from "../../terminal/command.js";
+import { fleetNumbers } from "../shared/fleet-option.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { grantInForce, grantsAndFleets, numbersOf, offerFleet, takeFleet } from "../../fleet/grants.js";
@@ -20,14 +21,14 @@ export function registerGrants(group: Command): void {
   group
     .command("hand-over")
     .description("offer fleets to another registrar; you lose all rights to them when it runs `fleet take`")
-    .requiredOption("--fleet <number...>", "the fleets")
+    .requiredOption("--fleet <fleet...>", "names or numbers of the fleets")
     .option("--registrar <address>", "account of the other registrar")
     .option("--none", "withdraw the offer")
     .action(action(handOver));
   group
     .command("take")
     .description("put fleets under one of your grants: those offered to you, or your own when their grant ends")
-    .requiredOption("--fleet <number...>", "the fleets")
+    .requiredOption("--fleet <fleet...>", "names or numbers of the fleets")
     .option("--grant <number>", "the grant to use, if there are several; only later batches count against it")
     .action(action(take));
 }
@@ -81,7 +82,7 @@ async function handOver(context: CommandContext, options: HandOverOptions): Prom
     });
   }
   const to = parseAddress(options.registrar ?? ZeroAddress, "--registrar");
-  const fleets = numbersOf(options.fleet, "--fleet");
+  const fleets = numbersOf(await fleetNumbers(context, options.fleet), "--fleet");
   await withSharedRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, (ledger) =>
       withSender(ledger.endpoint, registrar, async (sender) => {
@@ -117,7 +118,7 @@ async function take(
   context: CommandContext,
   options: { readonly fleet: readonly string[]; readonly grant?: string },
 ): Promise<void> {
-  const fleets = numbersOf(options.fleet, "--fleet");
+  const fleets = numbersOf(await fleetNumbers(context, options.fleet), "--fleet");
   const [wanted] = numbersOf(options.grant === undefined ? [] : [options.grant], "--grant");
   await withSharedRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, (ledger) =>

@@ -14,9 +14,9 @@ import { grantedUntil } from "../../ca/core/names/name-grants.js";
 import { MAXIMUM_OWN_NAMES } from "../../base/statements/x509.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
-import { parseFleet } from "../../base/runtime/option-values.js";
 import { withLedger } from "../../committee/client/ledger.js";
 import { type CommandContext, action } from "../../terminal/command.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { withRegistrar, withValidators } from "../shared/sessions.js";
 import { settingsContext } from "../../registrar/settings.js";
 import { reportSettings } from "./settings-report.js";
@@ -36,7 +36,7 @@ export function registerHostNames(group: Command): void {
     .description(
       "set devices' names and addresses in your own domains and ranges, and the rule for names that firmware requests; without an option, show them",
     )
-    .argument("<fleet>", "number of the fleet")
+    .argument("<fleet>", FLEET)
     .option(
       "--allow-name <pattern...>",
       "certify matching names below the device's own name: lamp-*.local gives lamp-7.local.<own name>",
@@ -56,7 +56,7 @@ export function registerHostNames(group: Command): void {
 }
 
 async function hostNames(context: CommandContext, options: HostNameOptions, fleet = ""): Promise<void> {
-  const fleetId = parseFleet(fleet);
+  const fleetId = await fleetNumber(context, fleet, { what: "<fleet>" });
   const { allowName: allow = [], drop = false, refuse = false } = options;
   const allowed = allow.map((pattern) => pattern.toLowerCase());
   expectPatterns(allowed);

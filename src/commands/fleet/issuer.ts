@@ -1,9 +1,9 @@
 /** `swarmkeep fleet issuer`: the issuer of a fleet's X.509 certificates. */
 import type { Command } from "commander";
 
-import { parseFleet } from "../../base/runtime/option-values.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action } from "../../terminal/command.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { choose, parseIssuer } from "../shared/options.js";
 import { withRegistrar, withValidators } from "../shared/sessions.js";
 import { withLedger } from "../../committee/client/ledger.js";
@@ -19,7 +19,7 @@ export function registerIssuer(group: Command): void {
   group
     .command("issuer")
     .description("set the default issuer of a fleet's X.509 certificates; without an option, show it")
-    .argument("<fleet>", "number of the fleet")
+    .argument("<fleet>", FLEET)
     .option("--default <issuer>", "issuer for clients that do not request one: ed25519, or p256 (experimental)")
     .option(
       "--uri-name <choice>",
@@ -29,7 +29,7 @@ export function registerIssuer(group: Command): void {
 }
 
 async function issuer(context: CommandContext, options: IssuerOptions, fleet = ""): Promise<void> {
-  const fleetId = parseFleet(fleet);
+  const fleetId = await fleetNumber(context, fleet, { what: "<fleet>" });
   const changes = {
     ...(options.default !== undefined && { issuer: parseIssuer(options.default, "--default") }),
     ...(options.uriName !== undefined && {

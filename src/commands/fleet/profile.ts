@@ -2,14 +2,12 @@
 import type { Command } from "commander";
 
 import { firstVersionWith } from "../../base/compat/peer.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { parseFleet } from "../../base/runtime/option-values.js";
 import { when } from "../../base/statements/time.js";
-import { openInventory } from "../../fleet/inventory/inventory.js";
 import { labelOf } from "../../fleet/profiles/standing.js";
 import { setProfile, showProfile } from "../../registrar/operations/profile.js";
 import type { ProfileResult } from "../../registrar/operations/profile-types.js";
 import { type CommandContext, type Printable, action } from "../../terminal/command.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { withSession } from "../shared/sessions.js";
 import { warn } from "./named-devices.js";
 import { PROFILE, profileNamed } from "./profile-file.js";
@@ -24,7 +22,7 @@ export function registerProfile(group: Command): void {
   group
     .command("profile")
     .description("show or change the usages and further names in a fleet's certificates")
-    .argument("<fleet>", "name or number of the fleet")
+    .argument("<fleet>", FLEET)
     .argument("[profile]", `the new profile: ${PROFILE}`)
     .option("--yes", "change the profile although devices have enrolled")
     .option("--dry-run", "show a sample certificate and the missing grants, but change nothing")
@@ -32,7 +30,7 @@ export function registerProfile(group: Command): void {
 }
 
 async function profile(context: CommandContext, options: ProfileOptions, named = "", given?: string): Promise<void> {
-  const fleet = /^[0-9]+$/.test(named) ? await numbered(context, named) : named;
+  const fleet = await fleetNumber(context, named, { what: "<fleet>", refusesAmbiguity: true });
   const { yes: confirmed, dryRun = false } = options;
   if (given === undefined) {
     const shown = await withSession(context, (session) => showProfile(session, { fleet }));
@@ -46,18 +44,6 @@ async function profile(context: CommandContext, options: ProfileOptions, named =
     ? `nothing was changed (--dry-run)${result.needsConfirmation ? "; the change needs --yes" : ""}`
     : `in force     ${result.isChanged ? "from each device's next certificate on" : "by a new record"}`;
   print(context, result, change, dryRun, [outcome]);
-}
-
-/** A fleet's name can consist of digits. @throws SwarmkeepError `ambiguous-fleet` */
-async function numbered(context: CommandContext, digits: string): Promise<number> {
-  const [number, { batches }] = [parseFleet(digits), await openInventory(context.dataFolder("registrar"))];
-  const named = batches.find(({ facts }) => facts.fleetName === digits)?.facts.registered?.fleetId ?? number;
-  if (named === number) return number;
-  throw new SwarmkeepError(`${digits} is a number, and also the name of fleet ${named}`, {
-    kind: "usage",
-    code: "ambiguous-fleet",
-    advice: `Write 0${named} for that fleet, or 0${digits} for the one with this number.`,
-  });
 }
 
 function print(

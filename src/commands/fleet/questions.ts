@@ -2,11 +2,12 @@
 import type { Command } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { parseDuration } from "../../base/runtime/option-values.js";
 import { pasteable } from "../../base/runtime/service-role.js";
 import { quotedText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action } from "../../terminal/command.js";
+import { fleetNumber } from "../shared/fleet-option.js";
 import { withSession } from "../shared/sessions.js";
 import {
   DEVICE_STATES,
@@ -61,7 +62,7 @@ export function registerQuestions(group: Command): void {
     .action(action(list));
   withFormats(group.command("devices"))
     .description("list your devices; state filters are combined with OR, all other filters with AND")
-    .option("--fleet <number>", "only devices of this fleet")
+    .option("--fleet <fleet>", "only devices of this fleet")
     .option("--batch <name>", "only devices of this batch")
     .option("--overdue", "devices that stopped renewing: the states overdue and expired")
     .option("--never-enrolled", "devices that never got a certificate")
@@ -198,7 +199,8 @@ async function list(context: CommandContext, options: FormatOptions): Promise<vo
 
 async function devices(context: CommandContext, options: FilterOptions & FormatOptions): Promise<void> {
   const format = formatOf(context, options);
-  const filter = filterOf(options);
+  const fleet = options.fleet === undefined ? undefined : await fleetNumber(context, options.fleet);
+  const filter = { ...filterOf(options), fleet };
   await answering(context, (answers) => writeAll(devicesText(answers, filter, format)));
 }
 
@@ -222,15 +224,14 @@ async function showDevice(context: CommandContext, options: FormatOptions, devic
   for (const warning of warnings) warn(context, warning);
 }
 
-/** @throws SwarmkeepError `bad-filter`, `bad-number`, `bad-duration` */
-export function filterOf(options: FilterOptions): DeviceFilter {
-  const { fleet, batch, refused, cloned, reenrolled, expiresWithin, search, where, state = [] } = options;
+/** @throws SwarmkeepError `bad-filter`, `bad-duration` */
+export function filterOf(options: Omit<FilterOptions, "fleet">): DeviceFilter {
+  const { batch, refused, cloned, reenrolled, expiresWithin, search, where, state = [] } = options;
   const states: DeviceState[] = state.map(stateOf);
   if (options.overdue === true) states.push(...STOPPED);
   if (options.neverEnrolled === true) states.push("never-enrolled");
   if (options.revoked === true) states.push("revoked", "held");
   return {
-    fleet: fleet === undefined ? undefined : parseCount(fleet, "--fleet"),
     batch,
     states: states.length === 0 ? undefined : states,
     refused,

@@ -11,6 +11,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { LIFETIMES, checkedScope, parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { visibleText } from "../../base/statements/text.js";
 import { type CommandContext, action } from "../../terminal/command.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { withRegistrar, withSession } from "../shared/sessions.js";
 import { batchPath } from "../../registrar/batches.js";
 import type { KeyUpload, RegisterRequest } from "../../registrar/operations/register-types.js";
@@ -39,7 +40,7 @@ export function registerRegistration(group: Command): void {
     .command("append")
     .description("add a batch to a fleet")
     .argument("<name>", "name of the batch")
-    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--fleet <fleet>", FLEET)
     .option("--rebase", "recreate the manifest if other batches were registered first")
     .action(action(append));
   group
@@ -101,7 +102,7 @@ async function append(
   options: { readonly fleet: string; readonly rebase?: boolean },
   batch = "",
 ): Promise<void> {
-  await registerAndPrint(context, { batch, fleet: parseCount(options.fleet, "--fleet"), rebase: options.rebase });
+  await registerAndPrint(context, { batch, fleet: await fleetNumber(context, options.fleet), rebase: options.rebase });
 }
 
 function registerAndPrint(context: CommandContext, request: RegisterRequest): Promise<void> {

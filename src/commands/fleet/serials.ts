@@ -1,8 +1,8 @@
 /** `swarmkeep fleet serials`: registers the serial numbers that devices have in their subjects and names. */
 import type { Command } from "commander";
 
-import { parseFleet } from "../../base/runtime/option-values.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { withRegistrar } from "../shared/sessions.js";
 import { withLedger } from "../../committee/client/ledger.js";
 import { updateDeviceSettings } from "../../fleet/device-settings.js";
@@ -15,7 +15,7 @@ export function registerSerials(group: Command): void {
   group
     .command("serials")
     .description("register serial numbers of devices, for the subjects of EST certificates and for {serial} in names")
-    .argument("<fleet>", "number of the fleet")
+    .argument("<fleet>", FLEET)
     .argument(
       "[file]",
       "rows `index,serial`, where an empty serial number removes one and other devices keep theirs; by default those of the inventory",
@@ -24,7 +24,7 @@ export function registerSerials(group: Command): void {
 }
 
 async function serials(context: CommandContext, _: unknown, fleet = "", file?: string): Promise<void> {
-  const fleetId = parseFleet(fleet);
+  const fleetId = await fleetNumber(context, fleet, { what: "<fleet>" });
   const table =
     file === undefined
       ? undefined

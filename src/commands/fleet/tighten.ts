@@ -2,12 +2,12 @@
 import type { Command } from "commander";
 
 import { firstVersionWith } from "../../base/compat/peer.js";
-import { parseCount } from "../../base/runtime/option-values.js";
 import { tighteningsOf, untightenedRisk } from "../../fleet/tightening.js";
 import { policyOf } from "../../fleet/fleet-policy.js";
 import { tighten } from "../../registrar/operations/tighten.js";
 import type { RegistrarSession } from "../../registrar/session.js";
 import { type CommandContext, action } from "../../terminal/command.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
 import { withSession } from "../shared/sessions.js";
 import { warn } from "./named-devices.js";
@@ -23,7 +23,7 @@ export function registerTighten(group: Command): void {
   group
     .command("tighten")
     .description("permanently keep TLS handshakes from replacing agents' keys, and first-boot codes to their batches")
-    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--fleet <fleet>", FLEET)
     .option("--yes", YES)
     .action(action(tightenAndPrint));
 }
@@ -32,7 +32,7 @@ async function tightenAndPrint(
   context: CommandContext,
   options: { readonly fleet: string; readonly yes?: boolean },
 ): Promise<void> {
-  const fleet = parseCount(options.fleet, "--fleet", undefined, 1);
+  const fleet = await fleetNumber(context, options.fleet);
   const confirm = (): Promise<void> => {
     for (const line of SHUT_OUT) warn(context, line);
     return confirmPermanent(options.yes === true, () => [`Fleet ${fleet} stays tightened, also after a transfer.`]);

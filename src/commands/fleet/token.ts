@@ -1,11 +1,11 @@
 /** `swarmkeep fleet token create | list | revoke`: the tokens of the registrar's API. They need no passphrase. */
 import { type Command, Option } from "commander";
 
-import { parseCount } from "../../base/runtime/option-values.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action, alignColumns } from "../../terminal/command.js";
 import { openPublicFolder } from "../../fleet/registrar-folder.js";
 import { OPERATIONS, type Token, createToken, listTokens, revokeToken } from "../../registrar/http/tokens.js";
+import { fleetNumbers } from "../shared/fleet-option.js";
 
 interface CreateOptions {
   readonly fleet?: readonly string[];
@@ -19,7 +19,7 @@ export function registerToken(group: Command): void {
     .command("create")
     .description("create a token and print it; only its hash is stored")
     .argument("<name>", "name of the token, which the audit record shows")
-    .option("--fleet <number...>", "the fleets on which it may act")
+    .option("--fleet <fleet...>", "the fleets on which it may act")
     .addOption(
       new Option("--all-fleets", "instead, all fleets, also later ones; needed for provision and register").conflicts(
         "fleet",
@@ -38,7 +38,7 @@ export function registerToken(group: Command): void {
 const folderOf = (context: CommandContext) => openPublicFolder(context.dataFolder("registrar"));
 
 async function create(context: CommandContext, options: CreateOptions, name = ""): Promise<void> {
-  const fleets = options.allFleets === true ? "all" : (options.fleet ?? []).map((one) => parseCount(one, "--fleet"));
+  const fleets = options.allFleets === true ? "all" : await fleetNumbers(context, options.fleet ?? []);
   const token = await createToken(await folderOf(context), name, { fleets, operations: options.allow });
   context.print({ name, token }, token);
 }

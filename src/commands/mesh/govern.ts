@@ -17,10 +17,11 @@ import type { ProposalDomain } from "../../operator/proposals/proposal-fields.js
 import { type AnyProposalKind, type Submitted, proposedDigest } from "../../operator/proposals/proposal-kind.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { hasDataFolder, roleOfFolder } from "../../base/runtime/data-folder.js";
-import { readMeshFile } from "../../base/runtime/mesh-file.js";
+import { type MeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
 import { readReplaced, writeOutput } from "../../base/runtime/output.js";
 import { shellWord } from "../../base/statements/shell.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { fleetNumbers } from "../shared/fleet-option.js";
 import { text, withOperator, withSharedRegistrar } from "../shared/sessions.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
 import { approvalHint } from "./approval-hint.js";
@@ -45,6 +46,7 @@ const NODE_PENDING =
   "The ledger's nodes have not changed yet. If `swarmkeep chain status` does not show the change soon, see docs/options/join-and-leave.md.";
 
 interface GovernOptions {
+  readonly fleet?: string | readonly string[];
   readonly mesh?: string;
   readonly out: string;
   readonly registrar?: string;
@@ -52,10 +54,12 @@ interface GovernOptions {
   readonly yes?: boolean;
 }
 
-async function govern(context: CommandContext, options: GovernOptions, kind: AnyProposalKind): Promise<void> {
+async function govern(context: CommandContext, given: GovernOptions, kind: AnyProposalKind): Promise<void> {
   const read = async (path: string): Promise<string> => text(await readInput(path, 65_536));
-  const statement = options.statement === undefined ? undefined : kind.parse(await read(options.statement));
-  await withLedger(await readMeshFile(await meshPathOf(context, options.mesh)), async (ledger) => {
+  const statement = given.statement === undefined ? undefined : kind.parse(await read(given.statement));
+  const meshFile = await readMeshFile(await meshPathOf(context, given.mesh));
+  const options = await withFleetNumbers(context, given, meshFile);
+  await withLedger(meshFile, async (ledger) => {
     if (statement !== undefined) return submit(context, ledger, kind, statement, options.yes === true);
     const proposal = await kind.propose(
       ledger,
@@ -75,6 +79,18 @@ async function govern(context: CommandContext, options: GovernOptions, kind: Any
       mesh,
     );
   });
+}
+
+/** The kinds of proposals take fleets by number, as the ledger does. */
+async function withFleetNumbers(
+  context: CommandContext,
+  options: GovernOptions,
+  mesh: MeshFile,
+): Promise<GovernOptions> {
+  const { fleet } = options;
+  if (fleet === undefined) return options;
+  const numbers = (await fleetNumbers(context, [fleet].flat(), { mesh: async () => mesh })).map(String);
+  return { ...options, fleet: typeof fleet === "string" ? (numbers[0] as string) : numbers };
 }
 
 /** A registrar that proposes a grant need not name itself. */

@@ -3,12 +3,12 @@ import type { Command } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
-import { parseCount } from "../../base/runtime/option-values.js";
 import { withLedger } from "../../committee/client/ledger.js";
 import { type OwnerVersions, ownerVersions } from "../../shards/client/owner-versions.js";
 import { masterCode, ownerFingerprint } from "../../shards/core/master-approval.js";
 import { ownerKeyText } from "../../shards/keys/owner-public-key.js";
 import { type CommandContext, action } from "../../terminal/command.js";
+import { fleetNumber } from "../shared/fleet-option.js";
 import { type KeyFileOptions, withKeyFile } from "./opening-keys.js";
 import { LOSS_OF_OWNER_KEY } from "./owner-key.js";
 
@@ -26,13 +26,14 @@ export function registerCheckKey(group: Command): void {
     .argument("<file>", "the owner's private key, or its backup")
     .option("--key-passphrase-file <file>", "file with the passphrase of the key's file")
     .option("--mesh <file>", "the mesh file, whose ledger is read; without it, no fleet is compared")
-    .option("--fleet <number>", "exit with 4 unless the key is that of this fleet's newest version")
+    .option("--fleet <fleet>", "exit with 4 unless the key is that of this fleet's newest version")
     .action(action(check));
 }
 
 async function check(context: CommandContext, options: CheckOptions, file = ""): Promise<void> {
   const { mesh } = options;
-  const fleetId = options.fleet === undefined ? undefined : parseCount(options.fleet, "--fleet");
+  const lookup = { mesh: async () => (mesh === undefined ? undefined : readMeshFile(mesh)) };
+  const fleetId = options.fleet === undefined ? undefined : await fleetNumber(context, options.fleet, lookup);
   if (fleetId !== undefined && mesh === undefined) {
     throw new SwarmkeepError(`the owner of fleet ${fleetId} is on the ledger, but no mesh was given`, {
       kind: "usage",

@@ -3,6 +3,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { when } from "../../base/statements/time.js";
+import type { MeshTrust } from "../../ca/core/bundle.js";
 import { nextBundle } from "../../ca/core/next-bundle.js";
 import { loadChecks } from "../../device/open.js";
 import {
@@ -14,6 +15,7 @@ import {
 } from "../../sealing/keys/owner-opening.js";
 import type { JointOrigin } from "../../shards/core/joint/verify-entry.js";
 import type { CommandContext } from "../../terminal/command.js";
+import { fleetNumber } from "../shared/fleet-option.js";
 import { type TrustOptions, commandTrust, parseFingerprint, readObject } from "../shared/trust.js";
 import { choose } from "../shared/options.js";
 import { type ContextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
@@ -40,13 +42,15 @@ export async function openAsOwner(
   file: string,
 ): Promise<void> {
   const { out, device, fleet, requireOrigin: required, acceptForged } = options;
+  const mesh = await meshOf(context, options);
+  const lookup = { mesh: async () => mesh.trust };
   const given: OwnerOpenOptions = {
     ...dataContextOf(options),
     device: device === undefined ? undefined : parseCount(device, "--device"),
-    fleetId: fleet === undefined ? undefined : parseCount(fleet, "--fleet"),
+    fleetId: fleet === undefined ? undefined : await fleetNumber(context, fleet, lookup),
     requireOrigin: required === undefined ? undefined : choose<JointOrigin>(ORIGINS, required, "--require-origin"),
     acceptForged,
-    mesh: await meshOf(context, options),
+    mesh,
   };
   const opened = await writeOpened(file, out, (sealed) => openWithOwnerKey(key, sealed, given));
   const { origin, reason = "the committee certified the key for this device" } = opened;
@@ -66,8 +70,11 @@ function hasTrust({ bundle, root, validator, memory }: TrustOptions): boolean {
   return (bundle ?? root ?? validator ?? memory) !== undefined;
 }
 
+/** The trust of a bundle, if any, which also identifies its mesh. */
+type BundleTrust = NonNullable<OwnerOpenOptions["mesh"]> & { readonly trust?: MeshTrust };
+
 /** A bundle that has expired, or follows an unconfirmed recovery, proves nothing, but the data still opens. */
-async function meshOf(context: CommandContext, options: TrustOptions): Promise<OwnerOpenOptions["mesh"]> {
+async function meshOf(context: CommandContext, options: TrustOptions): Promise<BundleTrust> {
   if (!hasTrust(options)) return { reason: "no trust bundle was given with --bundle and --root" };
   try {
     const { trust, checks } = await commandTrust(context, options);
@@ -80,7 +87,7 @@ async function meshOf(context: CommandContext, options: TrustOptions): Promise<O
 }
 
 /** An owner may open an archive years later with its bundle of that time, whose keys still reveal a forgery. */
-async function expiredKeys({ bundle, root }: TrustOptions): Promise<OriginTrust | undefined> {
+async function expiredKeys({ bundle, root }: TrustOptions): Promise<(OriginTrust & BundleTrust) | undefined> {
   if (bundle === undefined || root === undefined) return undefined;
   const [content, checks] = [await readObject(bundle), await loadChecks()];
   try {

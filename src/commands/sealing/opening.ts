@@ -20,6 +20,7 @@ import { DEVICE, indexOfNamed } from "../fleet/named-devices.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { withTrustOptions } from "../certificates/drl.js";
 import { readPieces } from "../shards/read-pieces.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { registerCheckKey } from "./check-key.js";
 import { type OwnerOptions, expectNoOwnerOptions, openAsOwner } from "./open-as-owner.js";
 import { type KeyFileOptions, withCustodyKey, withKeyFile } from "./opening-keys.js";
@@ -60,7 +61,7 @@ export function registerOpeningCommands(group: Command): void {
       `refuse data that names another device: ${DEVICE}; with a key its index. With an owner's key, only --require-origin proves the name`,
     )
     .option(
-      "--fleet <number>",
+      "--fleet <fleet>",
       "with an owner's key: refuse data that names another fleet; only --require-origin proves the name",
     )
     .option(
@@ -74,7 +75,7 @@ export function registerOpeningCommands(group: Command): void {
     .description(
       "write a key that opens one fleet's sealed data, except that of joint shards, and can neither sign nor derive shards",
     )
-    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--fleet <fleet>", FLEET)
     .requiredOption("--out <file>", "file for the key, which is secret")
     .option("--replace", "keys that were delegated before do not open versions generated from now on")
     .option("--device <device>", "write only this device's retained keys, encrypted for its `device restore-keys`")
@@ -139,7 +140,7 @@ async function expectNotJoint(file: string): Promise<void> {
 
 async function delegate(context: CommandContext, options: DelegateOptions): Promise<void> {
   const { out, replace = false, anotherKey = false } = options;
-  const fleetId = parseCount(options.fleet, "--fleet");
+  const fleetId = await fleetNumber(context, options.fleet);
   if (replace && options.device !== undefined) {
     throw new SwarmkeepError("--replace applies to the key of a fleet, not to --device", {
       kind: "usage",

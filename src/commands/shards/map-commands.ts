@@ -17,6 +17,7 @@ import type { MapName } from "../../shards/core/messages.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
 import { parseCount, parseDuration, checkedScope } from "../../base/runtime/option-values.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { warnOfEnding } from "./retention.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex } from "../../terminal/command.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
@@ -32,14 +33,14 @@ export function registerMapCommands(group: Command): void {
     .description(
       "end a version of a fleet's shards permanently, which voids its earlier signatures; `shards shorten` only ends it",
     )
-    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--fleet <fleet>", FLEET)
     .requiredOption("--version <number>", "version of the shards")
     .option("--yes", YES)
     .action(action(invalidate));
   group
     .command("shorten")
     .description("shorten the validity of a version of a fleet's shards")
-    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--fleet <fleet>", FLEET)
     .requiredOption("--version <number>", "version of the shards")
     .requiredOption("--lifetime <time>", "remaining validity from now on, such as 15m")
     .option("--grace <time>", "grace period after that; by default none")
@@ -47,7 +48,7 @@ export function registerMapCommands(group: Command): void {
   group
     .command("limit")
     .description("exclude a device, or a fleet's devices in a scope, from the current versions")
-    .option("--fleet <number>", "number of the fleet, with --scope")
+    .option("--fleet <fleet>", `${FLEET}, with --scope`)
     .option("--scope <scope>", "scope of the devices to exclude")
     .option("--device <device>", `device to exclude: ${DEVICE}`)
     .option("--yes", YES)
@@ -72,8 +73,12 @@ interface VersionOptions {
   readonly version: string;
 }
 
-function nameOf({ fleet, version }: VersionOptions) {
-  return { fleetId: parseCount(fleet, "--fleet"), subject: 0, version: parseCount(version, "--version", 0xffff_ffff) };
+async function nameOf(context: CommandContext, { fleet, version }: VersionOptions): Promise<MapName> {
+  return {
+    fleetId: await fleetNumber(context, fleet),
+    subject: 0,
+    version: parseCount(version, "--version", 0xffff_ffff),
+  };
 }
 
 /** The withdrawal stands without its record, so a failure only warns. */
@@ -95,7 +100,7 @@ async function invalidate(
   context: CommandContext,
   options: VersionOptions & { readonly yes?: boolean },
 ): Promise<void> {
-  const [name, isAgreed] = [nameOf(options), options.yes === true];
+  const [name, isAgreed] = [await nameOf(context, options), options.yes === true];
   await withRegistrarOnLedger(context, async (on, registrar) => {
     const already = await isInvalidated(on.ledger, name);
     if (!already) {
@@ -123,7 +128,7 @@ async function shorten(
   context: CommandContext,
   options: VersionOptions & { readonly lifetime: string; readonly grace?: string },
 ): Promise<void> {
-  const name = nameOf(options);
+  const name = await nameOf(context, options);
   const seconds = parseDuration(options.lifetime, "--lifetime");
   const grace = options.grace === undefined ? 0 : parseDuration(options.grace, "--grace");
   await withRegistrarOnLedger(context, async (on, registrar) => {
@@ -154,17 +159,18 @@ async function limit(context: CommandContext, { fleet, scope, device, yes, in: l
       advice: "Give one device, or a fleet and the scope of its devices.",
     });
   }
+  const fleetId = fleet === undefined ? undefined : await fleetNumber(context, fleet);
   await withRegistrarOnLedger(context, async (on, registrar) => {
     const named = device === undefined ? undefined : await namedDevice(context, registrar, device);
     if (named !== undefined) await confirmDevices(context, "exclude from the current shards", [named], yes === true);
     const target =
       named === undefined
-        ? { fleetId: parseCount(fleet as string, "--fleet"), scope: checkedScope(scope as string) }
+        ? { fleetId: fleetId as number, scope: checkedScope(scope as string) }
         : { device: named.index };
     const until = await limitAfter(on, target, seconds);
     const who = named === undefined ? `devices in ${scope}` : `device ${named.index}`;
     context.print(
-      { fleet, scope, device: named && String(named.index), until: when(until) },
+      { fleet: fleetId?.toString(), scope, device: named && String(named.index), until: when(until) },
       `${who} cannot fetch these shards after ${when(until)}`,
     );
   });

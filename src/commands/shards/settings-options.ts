@@ -11,6 +11,7 @@ import {
 import { MINIMUM_PERIOD_SECONDS } from "../../shards/core/joint/messages.js";
 import { MAXIMUM_TURNS } from "../../shards/core/joint/settings.js";
 import { SCHEME } from "../../shards/keys/splitting.js";
+import { FLEET } from "../shared/fleet-option.js";
 import { choose, parseKeyType } from "../shared/options.js";
 import { readOwnerOption } from "./owner-option.js";
 import { parseRetention } from "./retention.js";
@@ -44,7 +45,7 @@ const kept = (first: string | number): string => `by default as in the version i
  */
 export function settingsOptions(command: Command): Command {
   return command
-    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--fleet <fleet>", FLEET)
     .option(
       "--scheme <name>",
       `shamir: a threshold of shards rebuilds a key; segments: all shards are needed; ${kept("shamir")}`,
@@ -59,10 +60,10 @@ export function settingsOptions(command: Command): Command {
     .option("--retain <time>", `time after the version's end for which its sealed data opens, or 0; ${kept("90d")}`);
 }
 
-export function changesOf(options: SettingsOptions): SettingsChanges {
+export function changesOf(fleetId: number, options: SettingsOptions): SettingsChanges {
   const { scheme, shards, threshold, replicas, oneTimeKeys, oneTimeType, lifetime, grace, retain } = options;
   return {
-    fleetId: parseCount(options.fleet, "--fleet"),
+    fleetId,
     ...(scheme !== undefined && { scheme: choose(SCHEME, scheme, "--scheme") }),
     ...(shards !== undefined && { shards: parseCount(shards, "--shards", 32) }),
     ...(threshold !== undefined && { threshold: parseCount(threshold, "--threshold", 32) }),
@@ -93,10 +94,10 @@ export function generateOptions(command: Command): Command {
     .option("--turns <number>", `joint: keys that a device can get in one period; ${kept(FIRST_JOINT_ORDER.turns)}`);
 }
 
-export async function jointChangesOf(options: GenerateOptions): Promise<JointChanges> {
+export async function jointChangesOf(fleetId: number, options: GenerateOptions): Promise<JointChanges> {
   const { owner, period, turns } = options;
   const periods = { minimum: MINIMUM_PERIOD_SECONDS, maximum: MAXIMUM_VALID_SECONDS };
-  const { retainSeconds, ...common } = changesOf(options);
+  const { retainSeconds, ...common } = changesOf(fleetId, options);
   return {
     ...common,
     ...(retainSeconds !== undefined && { retainSeconds }),

@@ -23,8 +23,9 @@ import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../shards/keys/retenti
 import { masterCode } from "../../shards/core/master-approval.js";
 import { signingMaster } from "../../shards/keys/root-signature.js";
 import { when } from "../../base/statements/time.js";
-import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
+import { parseDuration } from "../../base/runtime/option-values.js";
 import { pasteable } from "../../base/runtime/service-role.js";
+import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { warnOfEnding } from "./retention.js";
 import { expectAgents } from "../../fleet/agent-need.js";
 import { type CommandContext, action, asSwarmkeepError, renderError } from "../../terminal/command.js";
@@ -77,7 +78,7 @@ export function registerGeneratorCommands(group: Command): void {
     .description(
       "check that the holders of a fleet's newest version still have its shards, and answer devices' requests for their roots; exits with 4 if one fails and is not replaced",
     )
-    .requiredOption("--fleet <number>", "number of the fleet")
+    .requiredOption("--fleet <fleet>", FLEET)
     .option("--replace", "replace holders that fail, with copies of their shards from the others")
     .action(action(check));
   registerMapCommands(group);
@@ -141,8 +142,8 @@ export function describeRun(run: Run): { readonly fields: Record<string, number 
 
 async function generate(context: CommandContext, options: GenerateOptions): Promise<void> {
   if (options.joint !== undefined) expectOptionsOfWay(options, options.joint);
-  const [changes, jointChanges] = [changesOf(options), await jointChangesOf(options)];
-  const { fleetId } = changes;
+  const fleetId = await fleetNumber(context, options.fleet);
+  const [changes, jointChanges] = [changesOf(fleetId, options), await jointChangesOf(fleetId, options)];
   // An owner without --joint is refused below, which explains more than a missing master would.
   await withGenerator(context, { fleetId, becomesJoint: options.joint ?? "owner" in options }, async (generator) => {
     await expectAgents(generator.batches, generator.ledger, fleetId, "shards");
@@ -183,7 +184,7 @@ async function serve(
   context: CommandContext,
   options: SettingsOptions & DailyFeesOptions & DeliveryOptions & { readonly interval: string },
 ): Promise<void> {
-  const changes = changesOf(options);
+  const changes = changesOf(await fleetNumber(context, options.fleet), options);
   const intervalSeconds = parseDuration(options.interval, "--interval");
   const controller = new AbortController();
   const stop = (): void => controller.abort();
@@ -281,7 +282,7 @@ async function check(
   context: CommandContext,
   options: { readonly fleet: string; readonly replace?: boolean },
 ): Promise<void> {
-  const fleetId = parseCount(options.fleet, "--fleet");
+  const fleetId = await fleetNumber(context, options.fleet);
   await withGenerator(context, { fleetId }, async (generator) => {
     const fleet = await readJointFleet(generator, fleetId);
     if (fleet !== undefined) return checkJoint(context, generator, fleet);

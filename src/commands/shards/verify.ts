@@ -35,7 +35,8 @@ import { fetchNewestProof } from "../certificates/fetch-proof.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "../certificates/grace-option.js";
 import { type ListAgeOption, listAgeOf, listAgeOption } from "../certificates/list-age-option.js";
 import { describeHead } from "../shared/describe-objects.js";
-import { type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";
+import { fleetNumber } from "../shared/fleet-option.js";
+import { type CommandTrust, type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";
 import { decodeFile } from "../shared/wrong-file.js";
 
 interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption {
@@ -86,7 +87,7 @@ export function registerVerify(group: Command): void {
     )
     .option("--refuse-ended", "refuse a key whose period or version has ended; only --mesh sees an early rotation")
     .option("--device <index>", "accept only this device")
-    .option("--fleet <number>", "accept only devices of this fleet")
+    .option("--fleet <fleet>", "accept only devices of this fleet")
     .option("--scope <scope>", "with --mesh: scope in the device's certificate, if a part of its fleet is limited")
     .option(
       "--one-time-root <hex>",
@@ -99,14 +100,17 @@ export function registerVerify(group: Command): void {
 async function verify(context: CommandContext, options: VerifyOptions, file = ""): Promise<void> {
   const { mesh, used } = options;
   const root = oneTimeRootOf(options);
-  const expected = expectationsOf(options, root);
+  // The bundle may come through a pipe, which can be read only once.
+  let trusted: Promise<CommandTrust> | undefined;
+  const trustOf = (): Promise<CommandTrust> => (trusted ??= commandTrust(context, options));
+  const expected = await expectationsOf(context, options, root, trustOf);
   const signed = await readSignature(options.signature);
   const digest = await messageDigest(createReadStream(file) as AsyncIterable<Uint8Array>).catch((cause: unknown) => {
     throw unreadable(file, cause);
   });
   let signer: Signer | undefined;
   if (mesh !== undefined) signer = await signerOnLedger(signed, digest, mesh, expected);
-  else if (root === undefined) signer = await signerUnderBundle(context, options, signed, digest, expected);
+  else if (root === undefined) signer = await signerUnderBundle(trustOf, options, signed, digest, expected);
   const tree = signer?.root ?? parseHex(root ?? "", "--one-time-root", 32);
   const seen = used === undefined ? undefined : await readUsed(used);
   const name = bytesToHex(tree);
@@ -179,7 +183,12 @@ function oneTimeRootOf(options: VerifyOptions): string | undefined {
 }
 
 /** @throws SwarmkeepError `option-conflict` */
-function expectationsOf(options: VerifyOptions, root: string | undefined): SignerOptions {
+async function expectationsOf(
+  context: CommandContext,
+  options: VerifyOptions,
+  root: string | undefined,
+  trustOf: () => Promise<CommandTrust>,
+): Promise<SignerOptions> {
   const { mesh, device, fleet, scope, retiredKeys, refuseEnded } = options;
   if ([mesh !== undefined, usesBundle(options), root !== undefined].filter(Boolean).length !== 1) {
     throw conflict("exactly one of --mesh, a bundle with a revocation proof, and --one-time-root is required");
@@ -190,9 +199,10 @@ function expectationsOf(options: VerifyOptions, root: string | undefined): Signe
     );
   }
   if (scope !== undefined && mesh === undefined) throw conflict("--scope is for limits, which only --mesh can check");
+  const lookup = { mesh: async () => (mesh === undefined ? (await trustOf()).trust : readMeshFile(mesh)) };
   return {
     device: device === undefined ? undefined : parseCount(device, "--device", MAXIMUM_INDEXES - 1),
-    fleetId: fleet === undefined ? undefined : parseCount(fleet, "--fleet"),
+    fleetId: fleet === undefined ? undefined : await fleetNumber(context, fleet, lookup),
     scope: scope === undefined ? undefined : checkedScope(scope),
     retiredKeys,
     refuseEnded,
@@ -209,7 +219,7 @@ function conflict(message: string): SwarmkeepError {
 }
 
 async function signerUnderBundle(
-  context: CommandContext,
+  trustOf: () => Promise<CommandTrust>,
   options: VerifyOptions,
   signed: OneTimeSignature,
   digest: Uint8Array,
@@ -225,7 +235,7 @@ async function signerUnderBundle(
       details: { device },
     });
   }
-  const setting = await commandTrust(context, options);
+  const setting = await trustOf();
   const drlProof = await (options.proof === undefined
     ? fetchNewestProof(setting, device, COSE_ALG.bls, ages.graceSeconds)
     : readProof(options.proof));

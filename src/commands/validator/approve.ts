@@ -16,7 +16,7 @@ import { makeFolder } from "../../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { readMeshFile } from "../../base/runtime/mesh-file.js";
+import { type MeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
 import { serviceMeshFile } from "../../base/runtime/service-role.js";
 import { when } from "../../base/statements/time.js";
 import { approvalName } from "../../committee/core/open-transfer.js";
@@ -30,6 +30,7 @@ import { numbersOf } from "../../fleet/grants.js";
 import { isMasterCode } from "../../shards/core/master-approval.js";
 import { approveMaster } from "../../shards/node/approved-masters.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import { fleetNumbers } from "../shared/fleet-option.js";
 import { text } from "../shared/sessions.js";
 
 const COMMANDS = PROPOSAL_KINDS.map(({ command }) => command.name).join(" | ");
@@ -120,10 +121,12 @@ export function registerApproveShardMaster(group: Command): void {
       "<code>",
       "as printed by `shards master-code` or `shards generate`; confirm it with the fleets' owner over another channel",
     )
-    .requiredOption("--fleet <number...>", "the fleets")
+    .requiredOption("--fleet <fleet...>", "names or numbers of the fleets")
     .action(
       action(async (context: CommandContext, options: { readonly fleet: readonly string[] }, given: string) => {
-        const [code, fleets] = [given.toLowerCase(), numbersOf(options.fleet, "--fleet").map(Number)];
+        const lookup = { mesh: () => validatorMesh(context) };
+        const fleets = numbersOf(await fleetNumbers(context, options.fleet, lookup), "--fleet").map(Number);
+        const code = given.toLowerCase();
         if (!isMasterCode(code)) {
           throw new SwarmkeepError(`${JSON.stringify(given)} is mistyped, or is not the code of a master`, {
             kind: "usage",
@@ -158,6 +161,12 @@ async function validatorPath(context: CommandContext): Promise<string> {
 function ownMeshFile({ globals }: CommandContext, folder: string): string | undefined {
   const received = join(folder, "mesh.json");
   return (globals.data === undefined ? serviceMeshFile() : undefined) ?? (existsSync(received) ? received : undefined);
+}
+
+/** A validator that was started by hand gets its mesh file only as an option of `validator run`. */
+async function validatorMesh(context: CommandContext): Promise<MeshFile | undefined> {
+  const path = ownMeshFile(context, context.dataFolder("validator")) ?? context.globals.named?.mesh;
+  return path === undefined ? undefined : readMeshFile(path);
 }
 
 /**

@@ -1,8 +1,6 @@
 /** The steps of the operations `showProfile` and `setProfile`. */
 import { firstVersionWith } from "../../base/compat/peer.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { refused } from "../../base/statements/errors.js";
-import { quotedText } from "../../base/statements/text.js";
 import {
   type CertificateProfile,
   PROFILES,
@@ -19,7 +17,7 @@ import { expectName } from "../batches.js";
 import type { Connection } from "../connections.js";
 import { mayHaveEnrolled } from "../enrolments.js";
 import { untilBatchIsFinal } from "../final-batch.js";
-import { namedFleet } from "../onboarding/named-fleet.js";
+import { numberOfFleet } from "../onboarding/named-fleet.js";
 import type {
   ProfileRequest,
   ProfileResult,
@@ -46,15 +44,7 @@ async function numberOf({ folder }: RegistrarSession, request: ProfileRequest): 
   const { fleet } = request;
   if (typeof fleet !== "string") return expectWhole(fleet, "fleet", undefined, 1);
   expectName(fleet);
-  const { fleetId } = await namedFleet(folder, fleet).catch((error: unknown) =>
-    error instanceof SwarmkeepError && error.code === "batch-exists" ? { fleetId: undefined } : Promise.reject(error),
-  );
-  if (fleetId !== undefined && isWithin(request, fleetId)) return fleetId;
-  throw new SwarmkeepError(`this registrar has no fleet named ${quotedText(fleet)}`, {
-    kind: "usage",
-    code: "unknown-fleet",
-    advice: "Give a name from `swarmkeep fleet add`, or a number from `swarmkeep fleet list`.",
-  });
+  return numberOfFleet(folder, fleet, request);
 }
 
 function described(fleet: number, { settings: { profile }, issued, isInForce, missed }: SettingsState) {

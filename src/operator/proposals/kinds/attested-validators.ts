@@ -42,7 +42,7 @@ export const ATTESTED_VALIDATORS = new ProposalKind<
     description:
       "propose that validators have to be attested; with --statement, collect the committee's signature and submit it",
     options: [
-      ["--fleet <number>", "validators have to be gateways of this fleet that satisfy its appraisal policy"],
+      ["--fleet <fleet>", "validators have to be gateways of this fleet that satisfy its appraisal policy"],
       ["--none", "validators need not be attested any longer"],
       LIFETIME,
     ],

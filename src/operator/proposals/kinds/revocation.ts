@@ -68,7 +68,7 @@ export const REVOCATION = new ProposalKind<"Revocation", RevocationFields, Revok
       "propose to revoke devices of any registrar; with --statement, collect the committee's signature and submit it",
     options: [
       ["--device <index...>", "indexes, and ranges such as 256-275"],
-      ["--fleet <number...>", "all devices that these fleets have now"],
+      ["--fleet <fleet...>", "all devices that these fleets have now"],
       ["--registrar <address>", "all devices that the fleets of this account have now"],
       ["--reason <reason>", REVOCATION_REASON_NAMES.join(", "), "unspecified"],
       LIFETIME,

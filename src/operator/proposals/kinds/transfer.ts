@@ -41,7 +41,7 @@ export const TRANSFER = new ProposalKind<"FleetTransfer", TransferFields, Transf
     description:
       "propose to give fleets to another registrar; with --statement, collect the committee's signature and submit it",
     options: [
-      ["--fleet <number...>", "the fleets"],
+      ["--fleet <fleet...>", "names or numbers of the fleets"],
       ["--from-grant <number...>", "all fleets of these grants"],
       ["--grant <number>", "the new registrar's grant, which contains the scopes of the fleets"],
       LIFETIME,
