@@ -265,7 +265,7 @@ export class Caretaker {
     if (standby.length < reasons.size) {
       log.error(
         { key: id, replace: [...reasons.keys()].map((i) => custodians[i]?.endpoint) },
-        "custodians of a key are to be replaced, but too few on standby can be reached: the customer has to name others (`swarmkeep keys rotate`)",
+        "custodians of a key are to be replaced, but too few on standby answer and are in good standing: the customer has to name others (`swarmkeep keys rotate`)",
       );
       return;
     }
@@ -307,8 +307,8 @@ export class Caretaker {
   }
 
   /**
-   * Sends proofs of misbehaviour to the remaining custodians, and returns standby custodians that accept the current
-   * record.
+   * Sends proofs of misbehaviour to the remaining custodians, and returns eligible standby custodians that accept
+   * the current record.
    */
   async #prepare(id: string, held: HeldVersion, replaced: readonly number[]): Promise<Target[]> {
     const { record, receipts } = held;
@@ -325,7 +325,7 @@ export class Caretaker {
     // Ignore failures: a proof may concern an older version that a peer has already erased.
     await Promise.allSettled(staying.flatMap((target) => reports.map((report) => this.#client.report(target, report))));
     const ready = await Promise.all(
-      (plan.mandate?.standby ?? []).map(async (target) => {
+      this.#options.mandates.eligibleStandby(plan).map(async (target) => {
         try {
           await this.#finish(target, { record, receipts });
           // A dishonest coordinator can finish a version only on standby, which then refuses repairs of the one before.

@@ -10,6 +10,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { toHex0x } from "../../base/encoding/hex.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import type { Exclusion } from "../core/exclusion.js";
 import type { Target } from "../core/mandate.js";
 import { pinOfKey } from "../core/message.js";
 import { type KeyPlan, positionOf, shareCount } from "../core/plan.js";
@@ -31,14 +32,14 @@ export interface MandatesOptions {
   readonly files: RepairFiles;
   readonly signatures: DeviceSignatures;
   readonly nowSeconds: () => number;
-  /** Whether the ledger excludes the custodian with this pin, and the index of its device if the plan has one. */
-  readonly isExcluded?: (pin: Uint8Array, device: number | undefined) => boolean;
+  /** Returns why the ledger excludes a custodian, if it does. */
+  readonly exclusionOf?: (target: Target) => Exclusion | undefined;
 }
 
 type FollowedKey = Pick<KnownKey, "customer" | "targets">;
 
-/** Why a custodian is to be replaced. */
-export type Reason = "lie" | "revoked" | "silent";
+/** Why a custodian is to be replaced. A registrar's hold is no reason: it is meant to be undone. */
+export type Reason = "lie" | Exclude<Exclusion, "held"> | "silent";
 
 /** Accept a refresh this much early, because custodians' clocks and storage times differ. */
 const TOLERANCE_SECONDS = 300;
@@ -101,7 +102,7 @@ export class Mandates {
 
   /** Reasons to replace custodians of a key, by their position in its plan. */
   async reasons({ record, stored }: HeldVersion): Promise<ReadonlyMap<number, Reason>> {
-    const { isExcluded = () => false, nowSeconds } = this.#options;
+    const { exclusionOf, nowSeconds } = this.#options;
     const { custodians, mandate, keyId, customer } = record.plan;
     const found = new Map<number, Reason>();
     if (mandate === undefined) return found;
@@ -112,13 +113,19 @@ export class Mandates {
     const isSettled = now - stored >= silence;
     const liars = await this.#liars(bytesToHex(keyId));
     for (const [position, target] of custodians.entries()) {
-      const { pin, device } = target;
+      const { pin } = target;
+      const exclusion = exclusionOf?.(target);
       if (liars.some((one) => one !== undefined && equalBytes(one, pin))) found.set(position, "lie");
-      else if (isExcluded(pin, device)) found.set(position, "revoked");
+      else if (exclusion !== undefined && exclusion !== "held") found.set(position, exclusion);
       else if (isSettled && this.contacts.isSilent(bytesToHex(customer), target, silence, now))
         found.set(position, "silent");
     }
     return found;
+  }
+
+  /** Returns the standby custodians of a key that the ledger does not exclude. Only these may get shares. */
+  eligibleStandby({ mandate }: KeyPlan): readonly Target[] {
+    return (mandate?.standby ?? []).filter((target) => this.#options.exclusionOf?.(target) === undefined);
   }
 
   isRefreshDue({ record, stored }: HeldVersion, tolerance = 0): boolean {
@@ -143,7 +150,12 @@ export class Mandates {
       later.some(({ record }) => positionOf(record.plan, pin) === undefined);
     if (held.record.plan.custodians.some(isReturning)) return false;
     if (replaced.length === 0) return endsRepair || this.isRefreshDue(held, TOLERANCE_SECONDS);
-    return replaced.every((position) => reasons.has(position));
+    const eligible = this.eligibleStandby(held.record.plan);
+    const joining = plan.custodians.filter((_, position) => replaced.includes(position));
+    return (
+      replaced.every((position) => reasons.has(position)) &&
+      joining.every(({ pin }) => eligible.some((one) => equalBytes(one.pin, pin)))
+    );
   }
 
   /**
@@ -152,10 +164,10 @@ export class Mandates {
    * @throws SwarmkeepError `custody-mandate`
    */
   async expectNoRepairDue(record: KeyRecord): Promise<void> {
-    const { custodians, mandate } = record.plan;
+    const { custodians } = record.plan;
     const reasons = await this.reasons({ record, receipts: [], stored: 0 });
     const faulty = custodians.filter((_, i) => (reasons.get(i) ?? "silent") !== "silent");
-    if (faulty.length === 0 || faulty.length > (mandate?.standby.length ?? 0)) return;
+    if (faulty.length === 0 || faulty.length > this.eligibleStandby(record.plan).length) return;
     const endpoints = faulty.map(({ endpoint }) => endpoint).join(", ");
     throw new SwarmkeepError(`the key cannot be refreshed until ${endpoints} is replaced`, {
       kind: "refused",

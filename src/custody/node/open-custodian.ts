@@ -10,7 +10,7 @@ import type { Logger } from "../../base/runtime/log.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
 import { Caretaker } from "./caretaker.js";
 import { Custodian } from "./custodian.js";
-import { isExcluded } from "./exclusion.js";
+import { exclusionOf } from "./exclusion.js";
 import { Mandates } from "./mandates.js";
 import { RepairFiles } from "./repair-files.js";
 import type { CustodianSettings } from "./settings.js";
@@ -40,7 +40,7 @@ export async function openCustodian(parts: CustodianParts): Promise<Custodian> {
     files: await RepairFiles.open(folder),
     signatures: nativeSignatures,
     nowSeconds: () => seconds(clock),
-    isExcluded: (pin, device) => projection !== undefined && isExcluded(projection, pin, device),
+    exclusionOf: (target) => projection && exclusionOf(projection, target),
   });
   const trust = new ReputationStore(folder.file("trust.cbor"), identity.pin, clock);
   const { region, attestation } = settings;

@@ -17,6 +17,7 @@ import { Custodian, messageSigner } from "../../../src/custody/node/custodian.js
 import { ShareOperations } from "../../../src/custody/node/share-operations.js";
 import { custodyRoutes } from "../../../src/custody/node/custody-routes.js";
 import { Mandates } from "../../../src/custody/node/mandates.js";
+import type { Exclusion } from "../../../src/custody/core/exclusion.js";
 import type { HeldKey } from "../../../src/custody/core/run.js";
 import { RepairFiles } from "../../../src/custody/node/repair-files.js";
 import { ShareVault } from "../../../src/custody/node/share-vault.js";
@@ -38,6 +39,9 @@ export const revokedPins = new Set<string>();
 
 /** A gateway that the ledger shows as revoked. */
 export const REVOKED_DEVICE = 666;
+
+/** Further devices that the ledger excludes, for all custodians. */
+export const excludedDevices = new Map<number, Exclusion>();
 
 export class CustodianServer {
   readonly identity: TlsIdentity;
@@ -93,6 +97,11 @@ export class CustodianServer {
     return this.#path;
   }
 
+  /** The file whose content it shows in its beacons. */
+  get voucherFile(): string {
+    return `${this.#path}.voucher`;
+  }
+
   /** Starts again on the same port, with the stored data. */
   async start(): Promise<void> {
     const folder = await openDataFolder(this.#path, "holder");
@@ -101,12 +110,15 @@ export class CustodianServer {
       files: await RepairFiles.open(folder),
       signatures: nativeSignatures,
       nowSeconds: () => Math.floor(this.#clock.now() / 1_000),
-      isExcluded: (pin, device) => revokedPins.has(Buffer.from(pin).toString("hex")) || device === REVOKED_DEVICE,
+      exclusionOf: ({ pin, device }) =>
+        revokedPins.has(Buffer.from(pin).toString("hex")) || device === REVOKED_DEVICE
+          ? "revoked"
+          : excludedDevices.get(device ?? -1),
     });
     this.mandates = mandates;
     const trust = new ReputationStore(folder.file("trust.cbor"), this.identity.pin);
     this.custodian = await Custodian.open({
-      about: { observations: () => trust.observations() },
+      about: { observations: () => trust.observations(), attestation: this.voucherFile },
       trust,
       vault,
       mandates,
