@@ -1,6 +1,7 @@
 /** `swarmkeep device run` as a service: renews the certificate and updates the TLS files side by side. */
 import { pause } from "../base/runtime/clock.js";
 import type { RunOptions } from "./run-once.js";
+import { CHECK_SECONDS } from "./schedule.js";
 import { issuerFolders } from "./tls/issuer-folders.js";
 import { keepTlsFolders } from "./tls/tls-folder.js";
 import { watchEndingFiles } from "./tls/ending-files.js";
@@ -10,7 +11,7 @@ const RENEWAL_MILLISECONDS = 30_000;
 
 /** Runs until the signal is aborted. */
 export async function keepRunning(options: RunOptions, signal: AbortSignal): Promise<void> {
-  const { agent, clock, onCertified, onEvent } = options;
+  const { agent, clock, onCertified, onEvent, vouch } = options;
   const isExpired = ((await agent.certificate())?.expires ?? 0) < agent.now();
   const folders = issuerFolders(options);
   const attempted = new AbortController();
@@ -19,12 +20,23 @@ export async function keepRunning(options: RunOptions, signal: AbortSignal): Pro
     if (isExpired) await pause(RENEWAL_MILLISECONDS, AbortSignal.any([signal, attempted.signal]), clock);
     await keepTlsFolders(folders, signal);
   }
+  const vouchAgain = (): void => void vouch?.().catch((error: unknown) => onEvent?.({ event: "failed", error }));
   const ended = new AbortController();
+  const end = AbortSignal.any([signal, ended.signal]);
+  /** An attestation that needs no new certificate causes no event. */
+  async function keepVouching(): Promise<void> {
+    while (vouch !== undefined && !end.aborted) {
+      vouchAgain();
+      await pause(1_000 * CHECK_SECONDS.list, end, clock);
+    }
+  }
   await Promise.all([
+    keepVouching(),
     keepFiles(),
-    ...folders.map((folder) => watchEndingFiles(folder, AbortSignal.any([signal, ended.signal]))),
+    ...folders.map((folder) => watchEndingFiles(folder, end)),
     agent.keepCertified(signal, (event) => {
       attempted.abort();
+      vouchAgain();
       if (event.event === "certified") onCertified?.(event.certificate);
       else onEvent?.({ event: "failed", error: event.error });
     }),

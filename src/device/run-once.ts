@@ -32,6 +32,8 @@ const NO_AUTHORITY = "ca.crt has no CA certificate of the new group keys";
 
 export interface RunOptions extends TlsFolderOptions, IssuerFolders {
   readonly onCertified?: (certificate: Certificate) => void;
+  /** Writes the voucher for this machine's custodian. Called whenever the device may have a new attestation record. */
+  readonly vouch?: (() => Promise<void>) | undefined;
 }
 
 /**
@@ -55,6 +57,7 @@ export async function runOnce(options: RunOptions, signal: AbortSignal): Promise
     if (error.code === "mesh-dissolved") dissolution = error;
     else onWarning(error);
   }
+  await options.vouch?.();
   // Write all folders before the first hook, which may load them all. A failure in one folder must not stop the other.
   const updates: Update[] = [];
   const errors: unknown[] = [];

@@ -105,6 +105,8 @@ export const TAG = {
   custodyBeacon: "swarmkeep/custody-beacon/v1",
   /** A device's permission for a custody client to act in its name. */
   custodyDeviceGrant: "swarmkeep/custody-device-grant/v1",
+  /** An attested machine's statement that a custodian runs on it. */
+  custodyVoucher: "swarmkeep/custody-voucher/v1",
   /** A client's request to a coordinator, and the sequence in which custodians act as coordinator. */
   custodyOrder: "swarmkeep/custody-order/v1",
   custodyTurn: "swarmkeep/custody-turn/v1",

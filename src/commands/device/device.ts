@@ -57,6 +57,7 @@ import {
   withAnnounceOptions,
   withDiscoverOption,
 } from "./nearby.js";
+import { vouchingOf } from "./vouching.js";
 import { standingOf } from "./standing.js";
 import { type WithShards, jointFields, registerShardCommands } from "../shards/device.js";
 import { registerSealingCommands } from "../sealing/device.js";
@@ -104,6 +105,10 @@ export function register(group: Command): void {
     .option(
       "--custody-client <pin>",
       "let this client of `swarmkeep keys` act as the device, whose key is in a token or TPM",
+    )
+    .option(
+      "--custodian <pin>",
+      "vouch for the custodian on this attested machine, in the file custodian.voucher; for `keys create --only-attested`",
     )
     .option("--listen <host:port>", "serve /metrics and /health at this address, with the age and end of the files")
     .option("--once", "renew if that is due, write the files, and exit; fails unless they are valid")
@@ -220,12 +225,14 @@ interface RunOptions extends DiscoverOptions, AnnounceOptions, FileOptions {
   readonly listen?: string;
   readonly once?: boolean;
   readonly custodyClient?: string;
+  readonly custodian?: string;
 }
 
 async function runDevice(context: CommandContext, options: RunOptions): Promise<void> {
   limitYoungGeneration();
   const { out: folder, p256Out: p256Folder, hook, once = false, custodyClient: pin } = options;
   const custodyClient = pin === undefined ? undefined : parseHex(pin, "--custody-client", 32);
+  const vouching = await vouchingOf(context, options);
   const address = options.listen === undefined ? undefined : parseEndpoint(options.listen);
   const failed = (error: unknown): void => {
     process.stderr.write(renderError(asSwarmkeepError(error), context.globals.json === true));
@@ -244,7 +251,16 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
   const besideNeighbours = neighbourService(context, options, !once);
   const sources = { ...discoveryOf(options), mirrors: options.mirror };
   await withDevice(context, sources, async ({ agent, keystore }, signal) => {
-    const common = { ...settings, ...folders, agent, keystore, hook, custodyClient, onWarning };
+    const common = {
+      ...settings,
+      ...folders,
+      agent,
+      keystore,
+      hook,
+      custodyClient,
+      onWarning,
+      vouch: vouching?.(keystore),
+    };
     const isNew = (await agent.certificate()) === undefined;
     const onCertified = (issued: Certificate): void => {
       // With `--json`, an already enrolled device skips this report, because scripts expect a single JSON object.

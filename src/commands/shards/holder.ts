@@ -70,7 +70,10 @@ export function registerHolder(group: Command, { name, serves, expect }: HolderK
       .option("--capacity <bytes>", `maximum size of the stored shards (default: ${DEFAULT_QUOTA_BYTES})`)
       .addOption(customerOption())
       .option("--region <name>", "where it is, so that clients can spread the shares of a key")
-      .option("--attestation <file>", "record of `attest` about this machine, for clients that choose custodians"),
+      .option(
+        "--attestation <file>",
+        "custodian.voucher of `device run --custodian`, or a record of `attest`, for clients that choose custodians",
+      ),
   )
     .addOption(fastKeystore())
     .action(

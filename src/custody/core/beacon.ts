@@ -24,7 +24,7 @@ export interface TrustBeacon {
   readonly load: number;
   /** In mebibytes. */
   readonly freeMemory: number;
-  /** The machine's attestation record, signed by the committee (docs/protocol/attestation.md, section 3). */
+  /** The machine's voucher for this custodian, or its attestation record alone (docs/protocol/custody.md, section 19). */
   readonly attestation: Uint8Array | null;
   /** Sequence number, which increases with each beacon. */
   readonly number: number;

@@ -22,7 +22,7 @@ import { packageVersion } from "../../base/runtime/version.js";
 /** The contents of a beacon other than the machine's load. */
 export interface About {
   readonly region?: string;
-  /** File with the record of the machine's attestation, which another process renews. */
+  /** File with the machine's voucher or attestation record, which another process renews. */
   readonly attestation?: string;
   readonly observations?: () => Promise<readonly Observation[]>;
 }
@@ -82,7 +82,7 @@ export class Beacons {
 }
 
 /**
- * Reads the attestation record. Returns null if there is none yet, and clients then treat the custodian as unattested.
+ * Reads the voucher or record. Returns null if there is none yet, and clients then treat the custodian as unattested.
  */
 async function recordIn(path: string): Promise<Uint8Array | null> {
   const record = await readIfPresent(path, MAXIMUM_ATTESTATION_BYTES).catch(() => undefined);

@@ -17,7 +17,7 @@ export interface CustodySettings {
    * status reports).
    */
   readonly region?: string;
-  /** File with the machine's attestation record, for its trust beacons. */
+  /** File with the machine's voucher or attestation record, for its trust beacons. */
   readonly attestation?: string;
 }
 

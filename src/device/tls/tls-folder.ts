@@ -13,6 +13,7 @@
  * tls.leaf.crt   on request: the device's certificate without its chain
  * tls.leaf.p12   on request: PKCS#12 with the key and that certificate alone
  * custody.grant  on request: lets a custody client act as this device (custody-grant.ts)
+ * custodian.voucher  on request: vouches for the custodian on this machine (../attestation/voucher-file.ts)
  * ```
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";

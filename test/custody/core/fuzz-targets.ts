@@ -131,6 +131,7 @@ import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";
 import { custodians, planOf, recordKeys } from "./custodians.js";
 import { decodeDirectoryCopy, encodeDirectoryCopy } from "../../../src/custody/core/directory-copy.js";
 import { decodeAddressMessage, encodeAddressMessage } from "../../../src/custody/core/address.js";
+import { decodeShownRecord, encodeVoucher } from "../../../src/ca/core/custodian-voucher.js";
 import { decodeDeviceGrant, encodeDeviceGrant } from "../../../src/ca/core/device-grant.js";
 
 const shares = [1, 1, 1, 1];
@@ -468,6 +469,12 @@ export const custodyTargets: readonly FuzzTarget[] = [
     [encodeDeviceGrant({ until: 1_800_000_000, certificate: digest, signature: new Uint8Array(64) })],
     decodeDeviceGrant,
     encodeDeviceGrant,
+  ),
+  fuzzTarget(
+    "decodeShownRecord",
+    [encodeVoucher({ record: digest, signature: new Uint8Array(64) })],
+    decodeShownRecord,
+    ({ record, signature }) => (signature === undefined ? record : encodeVoucher({ record, signature })),
   ),
   fuzzTarget("decodeGrant", [grant], decodeGrant, encodeGrant),
   fuzzTarget(
