@@ -57,6 +57,7 @@ export type { KeySettings, OfferedCustodian } from "../custody/client/new-key.js
 export type { DataBinding } from "../custody/client/sealed-data.js";
 export type { Network, ReputationStore, ReputationStore as TrustBook } from "../custody/client/reputation-store.js";
 export type { RequestedChange } from "../custody/core/approval.js";
+export type { AttestationRequirement, AttestationState } from "../custody/core/attested.js";
 export type { AnchoredPositions, AuditAnchor } from "../custody/core/audit-anchor.js";
 export type { Finding, LogProblem, ShownLog } from "../custody/core/audit-check.js";
 export type { AuditedEvent, MergeProblem } from "../custody/core/audit-merge.js";

@@ -19,8 +19,10 @@ import { type LocalMesh, type Running } from "./local-mesh.js";
 import { programWords } from "./program-words.js";
 import type { Workspace } from "./workspace.js";
 
-/** The number of custodians and the threshold of the first key. */
-const [CUSTODIANS, THRESHOLD] = [5, 3];
+/** The shares of the first key. Even four validators then leave a standby, without which no repair could be watched. */
+const SHARING = "--threshold 2 --custodians 3";
+/** Keys and scripts from earlier versions need five candidates. */
+const CANDIDATES = 5;
 const CUSTOMER = "customer";
 /** Written last into the client's folder, so its presence shows that the setup is complete. */
 const CANDIDATES_FILE = "candidates";
@@ -74,14 +76,14 @@ export async function localCustomer(workspace: Workspace): Promise<Customer> {
   }
 }
 
-/** Starts a further custodian if the validators are too few for the first key. The mesh also runs without it. */
+/** Starts a further custodian if the validators are too few candidates. The mesh also runs without it. */
 export async function startCustodian(
   workspace: Workspace,
   running: Running,
   customer: Customer,
   progress: Progress,
 ): Promise<void> {
-  if (workspace.validatorPorts.length >= CUSTODIANS) return;
+  if (workspace.validatorPorts.length >= CANDIDATES) return;
   const { folder, passphrase, passphraseFile } = workspace;
   const path = folder.file("custodian");
   const listen = `127.0.0.1:${workspace.gatewayPort}`;
@@ -128,10 +130,9 @@ export async function firstKeySteps(
     `SWARMKEEP_PASSPHRASE_FILE=${shellWord(workspace.passphraseFile)}`,
     `SWARMKEEP_CANDIDATES=${shellWord(candidatesFile)}`,
   ];
-  const sharing = `--threshold ${THRESHOLD} --custodians ${Math.min(CUSTODIANS, candidates.length)}`;
   return {
     folder,
     candidatesFile,
-    next: [`export ${variables.join(" ")}`, `${programWords()} keys create ${name} --kind ed25519 ${sharing}`],
+    next: [`export ${variables.join(" ")}`, `${programWords()} keys create ${name} --kind ed25519 ${SHARING}`],
   };
 }

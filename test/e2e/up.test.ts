@@ -101,7 +101,7 @@ async function showKey(explorer: string, accessKey: string): Promise<void> {
   const key = await eventually("the explorer lists the key", async () => (await get<Page<KeyLine>>("/keys")).items[0]);
   const { name, custodians } = await get<KnownStandings>(`/key-standings/${key.customer}/${key.keyId}`);
   expect(name).to.equal("deploy");
-  expect(custodians.map(({ isChosen }) => isChosen)).to.deep.equal([true, true, true, false, false]);
+  expect(custodians.map(({ isChosen }) => isChosen)).to.deep.equal([true, true, false]);
   for (const { bandwidth } of custodians) expect(bandwidth).to.be.above(0);
 }
 
@@ -168,8 +168,8 @@ describe("swarmkeep up", () => {
     expect(await pasted(show)).to.contain("grp:local");
     expect(JSON.parse(await pasted(`${short} --json`)), "repeated").to.include({ context: "lamp", fleet: 2 });
     const [firstKey = ""] = /^ {2}export .*\n.*$/m.exec(first.printed) ?? [];
-    expect(firstKey).to.match(/ keys create deploy --kind ed25519 --threshold 3 --custodians 5$/);
-    expect(JSON.parse(await pasted(`${firstKey} --json`))).to.include({ name: "deploy", threshold: 3, shares: 5 });
+    expect(firstKey).to.match(/ keys create deploy --kind ed25519 --threshold 2 --custodians 3$/);
+    expect(JSON.parse(await pasted(`${firstKey} --json`))).to.include({ name: "deploy", threshold: 2, shares: 3 });
     const [, key] = /^inventory +http:\S+#key=(\S+)/m.exec(first.printed) ?? [];
     expect(key, "the explorer has the registrar's inventory").to.be.a("string");
     await showKey(String(explorer), String(key));

@@ -210,8 +210,8 @@ export const EXAMPLES: readonly string[] = [
   "coap build --out swarmkeep-dtls",
 
   "keys init --mesh mesh.json",
-  "keys create release --kind ed25519 --custodians 5 --threshold 3",
-  "keys import login ~/.ssh/id_ed25519 --custodians 5",
+  "keys create release --kind ed25519 --custodians 3 --threshold 2",
+  "keys import login ~/.ssh/id_ed25519 --custodians 3",
   "keys list",
   "keys show release --out release.json",
   "keys held",

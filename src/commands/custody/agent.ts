@@ -9,6 +9,7 @@ import { anchorLogs } from "../../custody/client/anchoring.js";
 import { presentKeys } from "../../custody/client/deleted-keys.js";
 import { failedCustodians } from "../../custody/client/failed-custodians.js";
 import { prepareBackups } from "../../custody/client/key-folder.js";
+import { attestationWarnings } from "../../custody/client/key-standing.js";
 import { pendingRequests } from "../../custody/client/pending-requests.js";
 import { offeredKeys } from "../../custody/ssh/offered-keys.js";
 import { startSshAgent } from "../../custody/ssh/ssh-agent.js";
@@ -72,7 +73,7 @@ export function registerAgent(group: Command): void {
         const agent = await startSshAgent({ ...offered, path, log });
         const stops = [agent.stop.bind(agent)];
         try {
-          const transit = await serveTransit(options, access, log);
+          const transit = await serveTransit(context, options, access, log);
           if (transit !== undefined) stops.push(transit.stop);
           const lines = [`export SSH_AUTH_SOCK=${agent.path}`, ...(transit?.lines ?? [])];
           context.print(
@@ -91,7 +92,7 @@ export function registerAgent(group: Command): void {
 
 /**
  * Logs other users' pending requests to change or delete a key, which take effect unless a user cancels them, and
- * failed custodians. Also finishes pending rotations (`keys rotate`) of this client's keys.
+ * failed or ineligible custodians. Also finishes pending rotations (`keys rotate`) of this client's keys.
  */
 async function watchUntilStopped(access: KeyAccess, log: Logger, learn: () => Promise<void>): Promise<void> {
   const warn = async (): Promise<void> => {
@@ -103,6 +104,11 @@ async function watchUntilStopped(access: KeyAccess, log: Logger, learn: () => Pr
         failure,
         "custodians of this key have failed and are not replaced yet; if that lasts, run `swarmkeep keys rotate NAME --without PIN`, and add `--customer` if the client may be stolen",
       );
+    }
+  };
+  const checkMachines = async (): Promise<void> => {
+    for (const { key, warning } of await attestationWarnings(access)) {
+      log.warn({ key, error: warning }, "this key's requirement of attested machines needs attention");
     }
   };
   let audited: number | undefined;
@@ -120,6 +126,9 @@ async function watchUntilStopped(access: KeyAccess, log: Logger, learn: () => Pr
   };
   const look = (): void => {
     void warn().catch((error: unknown) => log.error({ error }, "pending requests could not be read"));
+    void checkMachines().catch((error: unknown) =>
+      log.warn({ error }, "the attestation of custodians was not checked"),
+    );
     void presentKeys(access, "all").catch((error: unknown) => log.warn({ error }, "deleted keys could not be removed"));
     void keepUp(access).catch((error: unknown) => log.warn({ error }, "older shares of keys could not be erased yet"));
     void audit().catch((error: unknown) => log.warn({ error }, "the logs of custodians could not be anchored yet"));

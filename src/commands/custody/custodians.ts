@@ -3,74 +3,97 @@ import type { Command } from "commander";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { exclusion, judgeCandidates } from "../../custody/client/choosing.js";
-import { type KeyAccess, inspectKey, storedRecord } from "../../custody/client/custody-keys.js";
-import { action, alignColumns } from "../../terminal/command.js";
+import { type KeyAccess, currentRecord, inspectKey } from "../../custody/client/custody-keys.js";
+import type { Examined } from "../../custody/client/examination.js";
+import { keyStanding } from "../../custody/client/key-standing.js";
+import { custodianText } from "../../custody/client/new-key.js";
+import { type CommandContext, action, alignColumns, warnAfterSuccess } from "../../terminal/command.js";
 import { usingKey } from "./access.js";
+import { ONLY_ATTESTED, parseRequirement, warnOfIdleAttested } from "./attested-options.js";
+import { MEASURED_HEADER, type Measured, attestationText, machineFields, measuredCells } from "./machine-fields.js";
 import { type CandidateOptions, candidatesOption, parseCandidateOptions } from "./options.js";
 
-interface Row {
-  readonly pin: string;
-  readonly endpoint: string;
+interface Row extends Measured {
+  readonly examined: Examined;
   readonly state: string;
   readonly problem?: string | undefined;
   readonly shares?: number;
   readonly operator?: string | undefined;
   readonly region?: string | undefined;
-  readonly trust: number | undefined;
-  /** Expected response time. Failures increase it. */
-  readonly milliseconds: number | undefined;
 }
 
 export function registerCustodians(group: Command): void {
   group
     .command("custodians")
-    .description("list the custodians of a key with their state and trust; without a name, the candidates for new keys")
+    .description(
+      "list a key's custodians with trust, latency, bandwidth and attestation; without a name, the candidates for new keys",
+    )
     .argument("[name]")
     .addOption(candidatesOption("ask those in this file instead of those that offer themselves on the ledger"))
-    .option("--attested <digest...>", "appraisal policies: trust machines that satisfy one")
+    .option("--attested <digest...>", "appraisal policies: trust machines that satisfy one more; excludes nobody")
+    .option(ONLY_ATTESTED, "say which candidates `keys create` would refuse with this option")
     .action(
       action<CandidateOptions>(async (context, options, name) => {
         await usingKey(context, name, async (access) => {
-          const rows = name === undefined ? await candidateRows(access, options) : await keyRows(access, name);
-          const table = rows.map(({ pin, endpoint, state, problem, shares, trust, milliseconds }) => [
-            `${pin}@${endpoint}`,
-            ...(name === undefined ? [] : [String(shares ?? 0)]),
-            trust?.toFixed(2) ?? "",
-            milliseconds === undefined ? "" : `${milliseconds} ms`,
-            problem === undefined ? state : `${state}: ${problem}`,
-          ]);
-          const header = ["custodian", ...(name === undefined ? [] : ["shares"]), "trust", "expected", "state"];
+          const rows = await (name === undefined
+            ? candidateRows(context, access, options)
+            : keyRows(context, access, name));
+          const header = ["custodian", ...(name === undefined ? [] : ["shares"]), ...MEASURED_HEADER, "state"];
           context.print(
-            { name, custodians: rows.map((row) => ({ ...row })) },
-            rows.length === 0 ? "no candidates" : alignColumns([header, ...table]).join("\n"),
+            { name, custodians: rows.map(fieldsOf) },
+            rows.length === 0 ? "no candidates" : alignColumns([header, ...rows.map(cellsOf)]).join("\n"),
           );
         });
       }),
     );
 }
 
+function fieldsOf({ examined, ...row }: Row) {
+  const { pin, endpoint, device } = examined.target;
+  return { pin: toHex0x(pin), endpoint, device, ...row, ...machineFields(examined) };
+}
+
+function cellsOf(row: Row): string[] {
+  const { examined, shares, state } = row;
+  const problem = shares === undefined ? undefined : (row.problem ?? machineFields(examined).ineligible);
+  return [
+    custodianText(examined.target),
+    ...(shares === undefined ? [] : [String(shares)]),
+    ...measuredCells(row, attestationText(examined)),
+    problem === undefined ? state : `${state}: ${problem}`,
+  ];
+}
+
 /** Returns a row for each of a key's custodians, followed by its standby custodians. */
-async function keyRows(access: KeyAccess, name: string): Promise<readonly Row[]> {
-  const known = await storedRecord(access.folder, name);
-  const record = (await access.folder.successorOf?.(known)) ?? known;
-  const standby = (record.plan.mandate?.standby ?? []).map((target) => ({
-    ...target,
-    shares: 0,
-    state: "standby",
-    problem: undefined,
-  }));
-  const all = [...(await inspectKey(access, record)), ...standby];
-  const standings = await access.custodians.trust?.standings(all.map(({ pin }) => pin));
-  return all.map(({ pin, endpoint, state, problem, shares }, i) => {
-    const { trust, latency } = standings?.[i] ?? {};
-    return { pin: toHex0x(pin), endpoint, state, problem, shares, trust, milliseconds: latency && Math.round(latency) };
+async function keyRows(context: CommandContext, access: KeyAccess, name: string): Promise<readonly Row[]> {
+  const record = await currentRecord(access.folder, name);
+  const [reports, { custodians, warnings }] = await Promise.all([
+    inspectKey(access, record),
+    keyStanding(access, name, record),
+  ]);
+  for (const warning of warnings) warnAfterSuccess(context, warning);
+  return custodians.map((examined, i) => {
+    const { state, problem, shares } = reports[i] ?? { state: "standby", problem: examined.silence, shares: 0 };
+    const { trust, latency, bandwidth } = examined;
+    return { examined, state, problem, shares, trust, milliseconds: latency && Math.round(latency), bandwidth };
   });
 }
 
-async function candidateRows(access: KeyAccess, options: CandidateOptions): Promise<readonly Row[]> {
-  return (await judgeCandidates(access, await parseCandidateOptions(options))).map((one) => {
-    const { pin, endpoint, operator, region, trust, latency, verdict } = one;
+async function candidateRows(
+  context: CommandContext,
+  access: KeyAccess,
+  options: CandidateOptions,
+): Promise<readonly Row[]> {
+  const onlyAttested = await parseRequirement(context, options.onlyAttested);
+  const { candidates, failure } = await judgeCandidates(access, {
+    ...(await parseCandidateOptions(options)),
+    onlyAttested,
+  });
+  if (failure !== undefined) warnAfterSuccess(context, failure);
+  warnOfIdleAttested(context, options, candidates);
+  return candidates.map((one) => {
+    const { examined, operator, region, trust, latency, bandwidth, verdict } = one;
     const state = verdict === "behind" ? "available" : exclusion(one);
-    return { pin: `0x${pin}`, endpoint, state, operator, region, trust: trust.score, milliseconds: latency };
+    return { examined, state, operator, region, trust: trust.score, milliseconds: latency, bandwidth };
   });
 }

@@ -8,13 +8,14 @@ import type { KeyPlan } from "../../custody/core/plan.js";
 import type { KeyRecord } from "../../custody/core/record.js";
 import { type WeightInputs, fewestWith, weighCustodians } from "../../custody/core/weights.js";
 import { exclusion } from "../../custody/client/choosing.js";
-import { storedRecord } from "../../custody/client/custody-keys.js";
+import { currentRecord } from "../../custody/client/custody-keys.js";
 import type { KeyFolder } from "../../custody/client/key-folder.js";
 import { weighingOf } from "../../custody/client/weighing.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
 import { action, alignColumns } from "../../terminal/command.js";
 import { usingKey } from "./access.js";
+import { rateText, stateText } from "./machine-fields.js";
 
 /** Bytes of a usual message, such as that of an SSH login. */
 const USUAL_BYTES = 256;
@@ -29,7 +30,7 @@ export function registerExplain(group: Command): void {
     .action(
       action(async (context, _options, name = "") => {
         await usingKey(context, name, async ({ folder, custodians: client }) => {
-          const { plan } = await storedRecord(folder, name);
+          const { plan } = await currentRecord(folder, name);
           const inputs = await folder.readChoice(name);
           const weighing = await weighingOf(folder, name, plan);
           const standings = (await client.trust?.standings(plan.custodians.map(({ pin }) => pin))) ?? [];
@@ -122,6 +123,7 @@ function describeChoice({ candidates, limit, concentration }: Choice, plan: KeyP
       recommended: one.trust.recommended,
       milliseconds: one.time,
       bandwidth: one.bandwidth,
+      attestation: one.attestation,
       operator: one.operator,
       region: one.region,
       version: one.version,
@@ -180,7 +182,12 @@ function weightsInWords(inputs: WeightInputs): string[] {
 function reasonOf(one: Judged, limit: number): string {
   const { verdict, trust, time, operator, region } = one;
   if (verdict === "unusable" || verdict === "distrusted" || verdict === "slow") return exclusion(one);
-  const facts = `trust ${trust.score}, ${time} ms`;
+  const { bandwidth, attestation } = one;
+  const facts = [
+    `trust ${trust.score}, ${time} ms`,
+    ...(bandwidth === undefined ? [] : [rateText(bandwidth)]),
+    ...(attestation === undefined ? [] : [`attestation: ${stateText(attestation)}`]),
+  ].join(", ");
   if (verdict === "operator") return `${facts}; its operator ${operator} already has ${limit}`;
   if (verdict === "region") return `${facts}; its region ${region} already has ${limit}`;
   return verdict === "behind" ? `${facts}; those before it were enough` : facts;

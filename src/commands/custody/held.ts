@@ -7,7 +7,7 @@ import { action, alignColumns, parseHex, readInput } from "../../terminal/comman
 import { releaseId } from "../../custody/client/deleted-keys.js";
 import { checkedName } from "../../custody/client/key-folder.js";
 import { MAXIMUM_RECOVERY_BYTES } from "../../custody/client/recovery-files.js";
-import { addKey, heldKeys, heldRecord, recordOfFile } from "../../custody/client/restoring/held-keys.js";
+import { addKey, heldKeys, heldRecord, keyOfFile } from "../../custody/client/restoring/held-keys.js";
 import { using } from "./access.js";
 import { describeKey, printKey } from "./describe.js";
 import { type SourceOptions, candidatesOption, parseSources } from "./options.js";
@@ -69,12 +69,13 @@ export function registerHeld(group: Command): void {
       checkedName(name);
       const content = /^0x[0-9a-f]{32}$/.test(file) ? undefined : await readInput(file, MAXIMUM_RECOVERY_BYTES);
       await using(context, async (access) => {
-        const record = await (content === undefined
-          ? heldRecord(access, parseHex(file, "the id", 16), await parseSources(options))
-          : recordOfFile(access, content, file).catch((error: unknown) => {
-              throw error instanceof Refusal ? notARecord(file, error) : error;
-            }));
-        printKey(context, name, await addKey(access, name, record));
+        const key =
+          content === undefined
+            ? { record: await heldRecord(access, parseHex(file, "the id", 16), await parseSources(options)) }
+            : await keyOfFile(access, content, file).catch((error: unknown) => {
+                throw error instanceof Refusal ? notARecord(file, error) : error;
+              });
+        printKey(context, name, await addKey(access, name, key));
       });
     }),
   );

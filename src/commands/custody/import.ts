@@ -15,6 +15,7 @@ import { readKeyPassphrase } from "../../base/runtime/passphrase.js";
 import { action, readInput } from "../../terminal/command.js";
 import { choose } from "../shared/options.js";
 import { changing } from "./access.js";
+import { requirementNote, warnOfIdleAttested } from "./attested-options.js";
 import { printKey, recoveryNote } from "./describe.js";
 import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js";
 
@@ -57,7 +58,7 @@ export function registerImport(group: Command): void {
       if (isDeleted && file === STANDARD_INPUT) throw noFile();
       const kind = options.kind === undefined ? undefined : choose<Kind>(KINDS, options.kind, "--kind");
       const givenUp = options.giveUp === undefined ? undefined : choose<Kind>(USES, options.giveUp, "--give-up");
-      const settings = await parseNewKey(options);
+      const settings = await parseNewKey(context, options);
       const content = await readInput(file, MAXIMUM_KEY_FILE_BYTES);
       const secret = await readKeyFile(content, () => readKeyPassphrase({ file: options.keyPassphraseFile })).finally(
         () => content.fill(0),
@@ -70,7 +71,10 @@ export function registerImport(group: Command): void {
           );
           if (isDeleted) await expectReplaced(access, secret, used.kind, givenUp);
           const copies = file === STANDARD_INPUT ? [] : await copiesOf(file, isDeleted);
+          if (options.attested)
+            warnOfIdleAttested(context, options, (await access.folder.readChoice(name))?.candidates);
           printKey(context, name, record, {
+            ...(await requirementNote(access.folder, record)),
             ...(await recoveryNote(access.folder, name, record, settings.recoveryTo)),
             tried: true,
             ...(isDeleted && { deleted: file }),

@@ -3,34 +3,22 @@ import type { Command } from "commander";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import type { KeyKind } from "../../custody/core/plan.js";
-import { encodeRecord } from "../../custody/core/record.js";
-import { createKey, inspectKey, storedRecord } from "../../custody/client/custody-keys.js";
+import { createKey } from "../../custody/client/custody-keys.js";
 import { withCustodians } from "../../custody/client/choosing.js";
 import { changeClientSettings } from "../../custody/client/client-settings.js";
 import { notedDeletions, presentKeys } from "../../custody/client/deleted-keys.js";
 import { learnKeys } from "../../custody/client/restoring/learning.js";
 import { KEYS_ROLE, checkedName, initialiseKeys } from "../../custody/client/key-folder.js";
 import { fundLocally } from "../../committee/client/dev-account.js";
-import { custodianText } from "../../custody/client/new-key.js";
-import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
-import { writeOutput } from "../../base/runtime/output.js";
 import { openDataFolder } from "../../base/runtime/data-folder.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
-import { when } from "../../base/statements/time.js";
 import { action } from "../../terminal/command.js";
 import { type KeystoreOptions, choose, fastKeystore, keystoreCost } from "../shared/options.js";
-import {
-  changeText,
-  describeKey,
-  describeMandate,
-  describePolicy,
-  printKey,
-  publicLine,
-  recoveryNote,
-} from "./describe.js";
-import { changing, using, usingKey } from "./access.js";
+import { describeKey, printKey, publicLine, recoveryNote } from "./describe.js";
+import { changing, using } from "./access.js";
 import { registerAgent } from "./agent.js";
 import { registerApprove } from "./approve.js";
+import { requirementNote, warnOfIdleAttested } from "./attested-options.js";
 import { registerAudit } from "./audit.js";
 import { registerCustodians } from "./custodians.js";
 import { registerDerive } from "./derive.js";
@@ -40,6 +28,7 @@ import { registerIdentify } from "./identify.js";
 import { registerImport } from "./import.js";
 import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js";
 import { registerRotate } from "./rotate.js";
+import { registerShow } from "./show.js";
 import { registerUse } from "./use.js";
 
 const KINDS = {
@@ -106,11 +95,16 @@ export function register(group: Command): void {
   ).action(
     action<NewKeyOptions & { readonly kind: string }>(async (context, options, name = "") => {
       checkedName(name);
-      const settings = { kind: choose<KeyKind>(KINDS, options.kind, "--kind"), ...(await parseNewKey(options)) };
+      const settings = {
+        kind: choose<KeyKind>(KINDS, options.kind, "--kind"),
+        ...(await parseNewKey(context, options)),
+      };
       await changing(context, async (access) => {
         const record = await withCustodians(access, name, settings, (key) => createKey(access, name, key));
         const isChosen = typeof settings.custodians === "number";
+        if (options.attested) warnOfIdleAttested(context, options, (await access.folder.readChoice(name))?.candidates);
         printKey(context, name, record, {
+          ...(await requirementNote(access.folder, record)),
           ...(await choiceNote(access.folder, name, record, isChosen)),
           ...(await recoveryNote(access.folder, name, record, settings.recoveryTo)),
         });
@@ -151,55 +145,7 @@ export function register(group: Command): void {
       }),
     );
 
-  group
-    .command("show")
-    .description("show a key, its policy, and which of its custodians can sign")
-    .argument("<name>")
-    .option("--out <file>", "write the key's record, which other clients need to use the key (`keys add`)")
-    .action(
-      action<{ readonly out?: string }>(async (context, options, name = "") => {
-        await usingKey(context, name, async (access) => {
-          const record = await storedRecord(access.folder, name);
-          if (options.out !== undefined) await writeOutput(options.out, encodeRecord(record), PUBLIC_FILE);
-          const custodians = await inspectKey(access, record);
-          const described = custodians.map(({ pin, endpoint, device, shares, state, problem, deletion, changes }) => ({
-            pin: toHex0x(pin),
-            endpoint,
-            device,
-            shares,
-            state,
-            problem,
-            deletion: deletion === 0 ? undefined : when(deletion),
-            changes: changes.map(({ plan, missing, due }) => ({
-              customer: toHex0x(plan.customer),
-              custodians: plan.custodians.map((one) => `${custodianText(one)},${one.shares}`),
-              policy: describePolicy(plan.policy),
-              missingApprovals: missing,
-              from: missing === 0 ? when(due) : undefined,
-            })),
-          }));
-          printKey(
-            context,
-            name,
-            record,
-            {
-              directory: await access.directory?.reader.listingOf(record),
-              customer: toHex0x(record.plan.customer),
-              policy: describePolicy(record.plan.policy),
-              ...(await recoveryNote(access.folder, name, record)),
-              mandate: describeMandate(record.plan),
-              custodians: described,
-            },
-            {
-              // In text output, list each change once instead of repeating its whole policy for every custodian.
-              custodians: described.map((one) => ({ ...one, changes: one.changes.length || undefined })),
-              changes: [...new Set(custodians.flatMap(({ changes }) => changes.map((one) => changeText(record, one))))],
-            },
-          );
-        });
-      }),
-    );
-
+  registerShow(group);
   registerHeld(group);
   registerRotate(group);
   registerCustodians(group);

@@ -10,8 +10,9 @@ import { type KeySettings, parseTarget } from "../../custody/client/new-key.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
-import { parseHex, readInput } from "../../terminal/command.js";
+import { type CommandContext, parseHex, readInput } from "../../terminal/command.js";
 import { choose } from "../shared/options.js";
+import { type AttestedOptions, ONLY_ATTESTED, parseRequirement } from "./attested-options.js";
 import { OPERATIONS } from "./describe.js";
 
 const MAXIMUM_CANDIDATES_BYTES = 1 << 20;
@@ -74,9 +75,8 @@ export function parseMandate({ standby, silence, refresh }: MandateOptions): Man
   };
 }
 
-export interface CandidateOptions {
-  readonly candidates?: string;
-  readonly attested?: readonly string[];
+export interface CandidateOptions extends AttestedOptions {
+  readonly onlyAttested?: string | undefined;
 }
 
 export function candidatesOption(description: string): Option {
@@ -115,7 +115,14 @@ export function withNewKeyOptions(command: Command): Command {
     .addOption(
       candidatesOption("choose among the custodians in this file: pin@host:port and the operator on each line"),
     )
-    .option("--attested <digest...>", "appraisal policies (`attest policy check`): trust machines that satisfy one")
+    .option(
+      "--attested <digest...>",
+      "appraisal policies (`attest policy check`): trust machines that satisfy one more; excludes nobody",
+    )
+    .option(
+      ONLY_ATTESTED,
+      "give shares only to custodians on machines of this fleet that pass this policy; needs a standby",
+    )
     .option("--shares <number>", "shares in all, divided among the custodians by trust (default: one for each)")
     .option(
       "--threshold <number>",
@@ -139,13 +146,14 @@ export function withNewKeyOptions(command: Command): Command {
 }
 
 /** @throws SwarmkeepError `which-custodians`, `bad-candidate`, and errors from the other options */
-export async function parseNewKey(options: NewKeyOptions): Promise<Omit<KeySettings, "kind">> {
+export async function parseNewKey(context: CommandContext, options: NewKeyOptions): Promise<Omit<KeySettings, "kind">> {
   const { custodian, custodians } = options;
   if ((custodian === undefined) === (custodians === undefined)) throw noCustodians();
   const lifetime = options.lifetime === undefined ? 0 : parseDuration(options.lifetime, "--lifetime");
   return {
     custodians: custodian ?? parseCount(custodians as string, "--custodians", MAXIMUM_COMMITTEE, 3),
     ...(await parseCandidateOptions(options)),
+    onlyAttested: await parseRequirement(context, options.onlyAttested),
     shares: parseShares(options.shares),
     threshold: parseThreshold(options.threshold),
     ...(options.recoveryTo && { recoveryTo: options.recoveryTo }),
@@ -160,7 +168,7 @@ function noCustodians(): SwarmkeepError {
   return new SwarmkeepError("either the custodians or their number has to be given", {
     kind: "usage",
     code: "which-custodians",
-    advice: "Name them with --custodian pin@host:port ..., or have five of them chosen with --custodians 5.",
+    advice: "Name them with --custodian pin@host:port ..., or have three of them chosen with --custodians 3.",
   });
 }
 

@@ -5,11 +5,14 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { toHex0x } from "../../base/encoding/hex.js";
 import { notCustomer } from "../../custody/client/changes.js";
 import { type Rotation, newestRecord } from "../../custody/client/custody-keys.js";
+import { keyStanding } from "../../custody/client/key-standing.js";
+import { readRequirement } from "../../custody/client/requirement-files.js";
 import { mandateParts, parseCustodian } from "../../custody/client/new-key.js";
 import { newRecoveryFile } from "../../custody/client/recovery-files.js";
 import { when } from "../../base/statements/time.js";
-import { action, parseHex } from "../../terminal/command.js";
+import { action, parseHex, warnAfterSuccess } from "../../terminal/command.js";
 import { RECOVERY, type RecoveryOptions, deciding, usingKey } from "./access.js";
+import { ONLY_ATTESTED, parseRequirement, requirementNote } from "./attested-options.js";
 import { changeState, coverage, printKey } from "./describe.js";
 import {
   type MandateOptions,
@@ -27,6 +30,7 @@ interface RotateOptions extends PolicyOptions, MandateOptions, RecoveryOptions {
   readonly shares?: string;
   readonly threshold?: string;
   readonly customer?: string;
+  readonly onlyAttested?: string;
   readonly cancel?: boolean;
 }
 
@@ -46,13 +50,16 @@ export function registerRotate(group: Command): void {
       .option("--user <user...>", "the others that may use the key from now on")
       .option("--allow <operation...>", "what the key may sign from now on")
       .option("--daily <number>", "operations a day that each share takes part in; 0 for no limit")
-      .option("--deletion-delay <time>", "time in which deletions and changes can be cancelled"),
+      .option("--deletion-delay <time>", "time in which deletions and changes can be cancelled")
+      .option(ONLY_ATTESTED, "require attested machines from now on, or name the fleet's new policy; `none` ends that"),
   )
     .option("--cancel", "cancel the changes that were requested")
     .option(...RECOVERY)
     .action(
       action<RotateOptions>(async (context, options, name = "") => {
-        const rotation = parseRotation(options);
+        const onlyAttested =
+          options.onlyAttested === "none" ? null : await parseRequirement(context, options.onlyAttested);
+        const rotation = { ...parseRotation(options), onlyAttested };
         await deciding(context, name, options, async (key, access) => {
           const { folder, custodians } = access;
           const { record, pending } = await folder.read(name);
@@ -66,7 +73,11 @@ export function registerRotate(group: Command): void {
             );
           }
           if (equalBytes(customer, custodians.user)) {
-            return printKey(context, name, await key.rotate(rotation), coverage(key).fields);
+            const rotated = await key.rotate(rotation);
+            const note = await requirementNote(folder, rotated);
+            const standing = note.onlyAttested === undefined ? undefined : await keyStanding(access, name, rotated);
+            for (const warning of standing?.warnings ?? []) warnAfterSuccess(context, warning);
+            return printKey(context, name, rotated, { ...note, ...coverage(key).fields });
           }
           if (rotation.shares !== undefined) throw notCustomer("divide its shares by trust");
           const change = await key.request(rotation);
@@ -116,7 +127,9 @@ export function registerRotate(group: Command): void {
     .action(
       action<{ readonly recoveryRecipient?: string }>(async (context, options, name = "", file = "") => {
         await usingKey(context, name, async (access) => {
-          const { identity } = await newRecoveryFile(file, await newestRecord(access, name), options.recoveryRecipient);
+          const record = await newestRecord(access, name);
+          const requirement = await readRequirement(access.folder, record.plan.keyId);
+          const { identity } = await newRecoveryFile(file, record, options.recoveryRecipient, requirement);
           const pin = toHex0x(identity.pin);
           const next = context.next(`keys rotate ${name} --approver ${pin} <the approvers that stay>`);
           context.print({ name, file, pin }, `pin   ${pin}\nnext  ${next}`);

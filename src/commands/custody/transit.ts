@@ -13,6 +13,9 @@ import { formatEndpoint, isLoopback, parseListen } from "../../base/net/endpoint
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { parseCount } from "../../base/runtime/option-values.js";
+import { requirementText } from "../../custody/core/attested.js";
+import { type CommandContext, warningsOf } from "../../terminal/command.js";
+import { idleAttested } from "./attested-options.js";
 import { type NewKeyOptions, parseNewKey, parseSources, withNewKeyOptions } from "./options.js";
 
 const TOKENS = "vault-tokens";
@@ -48,6 +51,7 @@ export function withTransitOptions(command: Command): Command {
 
 /** Returns undefined without `--vault`. @throws SwarmkeepError of the options, and errors from `startTransitServer` */
 export async function serveTransit(
+  context: CommandContext,
   options: TransitOptions,
   access: KeyAccess,
   log: Logger,
@@ -65,7 +69,12 @@ export async function serveTransit(
     : { host: "127.0.0.1", port: parseCount(options.vault, "--vault", 65_535) };
   const [tls, mounts] = [tlsOf(options, host), mountsOf(options)];
   const tokens = `${access.folder.path}/${TOKENS}`;
-  const keys = new TransitKeys(access, await keyMaker(options, access), undefined, await parseSources(options));
+  const keys = new TransitKeys(
+    access,
+    await keyMaker(context, options, access),
+    undefined,
+    await parseSources(options),
+  );
   const server = await startTransitServer({ host, port, tls, mounts, keys, tokens, log });
   const address = `${tls ? "https" : "http"}://${formatEndpoint({ host, port: server.port })}`;
   return {
@@ -99,14 +108,22 @@ function mountsOf({ vaultMount }: TransitOptions): string[] | undefined {
   });
 }
 
-async function keyMaker(options: TransitOptions, access: KeyAccess): Promise<KeyMaker | undefined> {
+async function keyMaker(
+  context: CommandContext,
+  options: TransitOptions,
+  access: KeyAccess,
+): Promise<KeyMaker | undefined> {
   if (options.custodian === undefined && options.custodians === undefined) return undefined;
-  const { custodians, ...first } = await parseNewKey(options);
+  const { custodians, ...first } = await parseNewKey(context, options);
+  const idle = idleAttested(options);
+  if (idle !== undefined) warningsOf(context)(idle);
   // Validate the custodians at start-up, instead of failing the first request that creates a key.
   if (typeof custodians !== "number") newKeyOf({ ...first, custodians }, access.folder.identity.pin);
+  // The fleet keeps the number that its name had at the start.
+  const onlyAttested = first.onlyAttested && requirementText(first.onlyAttested);
   return async (name, kind) => {
     // Parsed again for each key: its lifetime begins now, and the file of candidates may have changed.
-    const { operations, ...settings } = await parseNewKey(options);
+    const { operations, ...settings } = await parseNewKey(context, { ...options, onlyAttested });
     // `--allow` restricts what a key signs, so apply it to signing keys only.
     const allowed = SCHEMES[kind] && operations && { operations };
     return withCustodians(access, name, { ...settings, ...allowed, kind }, (key) => createKey(access, name, key));

@@ -12,6 +12,8 @@ export interface Offer {
   readonly operator: string;
   /** Stake in wei. Set only for validators. */
   readonly stake?: bigint;
+  /** Set only for validators. */
+  readonly isJailed?: boolean;
   /** Device index. Set only for gateways. */
   readonly device?: bigint;
 }
@@ -31,13 +33,13 @@ export async function readOffers(ledger: MeshLedger, fleetId?: number): Promise<
   return [...offers.values()];
 }
 
-async function validatorOffers({ contracts: { registry } }: MeshLedger): Promise<readonly Offer[]> {
+export async function validatorOffers({ contracts: { registry } }: MeshLedger): Promise<readonly Offer[]> {
   const offers: Offer[] = [];
   for (const account of await registry.candidates()) {
-    const { tlsPin, endpoint, stake, operator } = await registry.validator(account);
+    const { tlsPin, endpoint, stake, operator, jailedUntil } = await registry.validator(account);
     // A removed validator has no operator.
     if (endpoint !== "" && BigInt(operator) !== 0n)
-      offers.push({ tlsPin: fromHex0x(tlsPin), endpoint, stake, operator });
+      offers.push({ tlsPin: fromHex0x(tlsPin), endpoint, stake, operator, isJailed: jailedUntil !== 0n });
   }
   return offers;
 }

@@ -4,13 +4,14 @@ import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 
 import { ATTESTATION_REASON, verifyAttestationRecord } from "../../ca/core/attestation-record.js";
 import type { CertificateTrust } from "../../ca/core/certificate.js";
+import { decodeShownRecord } from "../../ca/core/custodian-voucher.js";
 import { blstBls } from "../../base/runtime/blst.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
 import { decodeText } from "../../base/statements/text.js";
 import { withLedger } from "../../committee/client/ledger.js";
-import { groupFacts } from "../../operator/mesh/certification.js";
 import { type Offer, readOffers } from "../../committee/client/offers.js";
+import { recordTrust } from "./machines.js";
 import { type OfferedCustodian, parseTarget } from "./new-key.js";
 
 /** Limit on the number of candidate custodians, since querying more would take minutes. */
@@ -61,8 +62,7 @@ export async function offeredCandidates(
   policies: readonly Uint8Array[],
 ): Promise<readonly OfferedCustodian[]> {
   return withLedger(mesh, async (ledger) => {
-    const facts = policies.length === 0 ? undefined : await groupFacts(ledger);
-    const trust = facts && { ...facts, externalAad: ledger.separator("anchor") };
+    const trust = policies.length === 0 ? undefined : await recordTrust(ledger);
     const accepted = new Set(policies.map(bytesToHex));
     const drawn = (await readOffers(ledger))
       .map((offer) => ({ offer, place: bytesToHex(sha256(concatBytes(client, offer.tlsPin))) }))
@@ -108,11 +108,12 @@ export interface AcceptedRecords {
 }
 
 /**
- * Whether an attestation record is valid, is about this device, and has a positive verdict under an accepted appraisal
- * policy.
+ * Whether an attestation record, alone or in a voucher, is valid, is about this device, and has a positive verdict under
+ * an accepted appraisal policy.
  */
-export function isAccepted(record: Uint8Array, { trust, device, accepted, nowSeconds }: AcceptedRecords): boolean {
+export function isAccepted(shown: Uint8Array, { trust, device, accepted, nowSeconds }: AcceptedRecords): boolean {
   try {
+    const { record } = decodeShownRecord(shown);
     const { index, reason, policy } = verifyAttestationRecord(record, trust, nowSeconds, blstBls);
     return BigInt(index) === device && reason === ATTESTATION_REASON.accepted && accepted.has(bytesToHex(policy));
   } catch {

@@ -1,31 +1,30 @@
 /**
- * Chooses the custodians of a new key among candidates: asks each for its trust beacon (a signed status report),
- * measures latency and bandwidth, and applies the rules of `chooseCustodians`. The inputs are kept, so that `keys
- * explain` can replay the choice.
+ * Chooses the custodians of a new key among candidates: examines each, and applies the rules of `chooseCustodians`. The
+ * inputs are kept, so that `keys explain` can replay the choice.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { decodeBeacon } from "../core/beacon.js";
 import {
   type Candidate,
   type Choice,
   type ChoiceInputs,
   type Judged,
   chooseCustodians,
+  nextBest,
   runnersUp,
 } from "../core/choice.js";
+import { targetsOf } from "../core/address.js";
 import { REFRESH } from "../core/mandate.js";
 import { type KeyPlan, defaultThreshold, expectSigners, positionOf, shareCount } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
-import type { Observation } from "../core/trust.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
-import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { inParallel } from "../../base/runtime/in-parallel.js";
-import type { CustodianClient } from "./custodian-client.js";
 import { offeredCandidates } from "./candidates.js";
 import type { KeyAccess, NewKey } from "./custody-keys.js";
 import { releaseName } from "./deleted-keys.js";
+import { reasonAgainst, withDevices, withVouchingDevices } from "./eligibility.js";
+import { type Examination, type Examined, examine } from "./examination.js";
 import { otherSettings } from "./import/same-settings.js";
 import {
   type KeySettings,
@@ -39,10 +38,6 @@ import type { ReputationStore } from "./reputation-store.js";
 import { expectUnweighted, weighed } from "./weighing.js";
 import { learnKeys } from "./restoring/learning.js";
 
-/** Number of candidates that are queried concurrently. */
-const AT_ONCE = 16;
-/** Size of the download that measures a candidate's bandwidth. */
-const SAMPLE_BYTES = 65_536;
 /** Total initial trust weight of each of two groups: candidates with a stake, and attested candidates. */
 const GROUP_WEIGHT = 1_000_000;
 
@@ -50,8 +45,8 @@ const GROUP_WEIGHT = 1_000_000;
  * Calls `deal` to create a key with the custodians named in the settings, or with the best candidates. If an
  * automatically chosen custodian is silent or cheats, retries with the next candidate. The caller must hold the
  * folder's lock.
- * @throws SwarmkeepError `no-candidates`, `custodians-few`, and errors from `learnKeys`, `newKeyOf`, `deal` and the
- *   ledger
+ * @throws SwarmkeepError `no-candidates`, `custodians-few`, and errors from `learnKeys`, `newKeyOf`,
+ *   `withVouchingDevices`, `deal` and the ledger
  */
 export async function withCustodians(
   access: KeyAccess,
@@ -99,7 +94,7 @@ export async function newKeyFor(
   if (record !== undefined) expectSameCounts(name, record.plan, settings);
   const named =
     typeof custodians === "number" ? await choose(access, name, custodians, settings, failed) : { custodians };
-  const key = newKeyOf({ ...settings, ...named }, access.folder.identity.pin);
+  const key = await vouchedFor(access, newKeyOf({ ...settings, ...named }, access.folder.identity.pin), record);
   if (shares === undefined) return key;
   expectUnweighted(key.custodians);
   if (record !== undefined) {
@@ -109,6 +104,13 @@ export async function newKeyFor(
   }
   const begun = pending === undefined ? [] : [pending.record.plan];
   return { ...key, custodians: await weighed(access, name, { ...key, shares, begun }) };
+}
+
+/** @param existing the key's record if an import is repeated, which gives out no shares */
+async function vouchedFor(access: KeyAccess, key: NewKey, existing: KeyRecord | undefined): Promise<NewKey> {
+  if (key.onlyAttested === undefined) return key;
+  if (existing === undefined) return withVouchingDevices(access, key, key.onlyAttested);
+  return withDevices(key, (pin) => targetsOf(existing.plan).find((one) => equalBytes(one.pin, pin))?.device);
 }
 
 /**
@@ -125,19 +127,29 @@ function expectSameCounts(name: string, plan: KeyPlan, { custodians, shares }: K
   if (options.length > 0) throw otherSettings(name, options);
 }
 
+type Wanted = Pick<KeySettings, "candidates" | "policies" | "onlyAttested">;
+
+export interface Ranking {
+  /** Best first. Usable candidates have the verdict `behind`, since none is chosen. */
+  readonly candidates: readonly (Judged & { readonly examined: Examined })[];
+  /** Why the candidates' machines were not looked up on the ledger. */
+  readonly failure: Examination["failure"];
+}
+
 /**
- * Ranks all candidates, best first, without choosing any. Usable candidates therefore get the verdict `behind`, which
- * means usable but not chosen.
+ * Ranks all candidates without choosing any.
  * @throws SwarmkeepError `no-candidates`, and ledger errors
  */
-export async function judgeCandidates(
-  access: KeyAccess,
-  { candidates, policies = [] }: Pick<KeySettings, "candidates" | "policies">,
-): Promise<readonly Judged[]> {
-  const trust = access.custodians.trust as ReputationStore;
-  const surveyed = await survey(access.custodians, trust, candidates ?? (await onLedger(access, policies)));
-  const inputs = { count: 0, threshold: 0, candidates: surveyed, trust: await trust.inputs() };
-  return chooseCustodians(inputs).candidates;
+export async function judgeCandidates(access: KeyAccess, wanted: Wanted): Promise<Ranking> {
+  const offers = wanted.candidates ?? (await onLedger(access, wanted.policies ?? []));
+  const { candidates, examination } = await survey(access, offers, wanted.onlyAttested);
+  const trust = await (access.custodians.trust as ReputationStore).inputs();
+  const byPin = new Map(examination.custodians.map((one) => [bytesToHex(one.target.pin), one]));
+  const ranked = chooseCustodians({ count: 0, threshold: 0, candidates, trust }).candidates;
+  return {
+    candidates: ranked.map((one) => ({ ...one, examined: byPin.get(one.pin) as Examined })),
+    failure: examination.failure,
+  };
 }
 
 /**
@@ -147,11 +159,17 @@ async function choose(
   access: KeyAccess,
   name: string,
   count: number,
-  settings: Pick<KeySettings, "kind" | "shares" | "threshold" | "candidates" | "policies" | "standby" | "refresh">,
+  settings: Pick<KeySettings, "kind" | "shares" | "threshold" | "standby" | "refresh"> & Wanted,
   failed: ReadonlyMap<string, string>,
 ): Promise<NamedKeySettings> {
   const { folder } = access;
-  const { shares = count, kind = "ed25519", threshold = defaultThreshold(kind, shares), policies = [] } = settings;
+  const {
+    shares = count,
+    kind = "ed25519",
+    threshold = defaultThreshold(kind, shares),
+    policies = [],
+    onlyAttested,
+  } = settings;
   expectSigners({ kind, threshold }, shares);
   const { refresh = REFRESH.standard } = settings;
   const asIn = ({ custodians, mandate }: KeyPlan): NamedKeySettings => ({
@@ -171,10 +189,10 @@ async function choose(
   const offers = (settings.candidates ?? (await onLedger(access, policies))).filter(
     ({ pin }) => !reserved.has(bytesToHex(pin)),
   );
-  const candidates = (await survey(access.custodians, trust, offers)).map((one) => ({
-    ...one,
-    problem: failed.get(one.pin) ?? one.problem,
-  }));
+  const surveyed = await survey(access, offers, onlyAttested);
+  // Without the ledger, a machine on hold could be chosen.
+  if (surveyed.examination.failure !== undefined) throw surveyed.examination.failure;
+  const candidates = surveyed.candidates.map((one) => ({ ...one, problem: failed.get(one.pin) ?? one.problem }));
   const inputs: ChoiceInputs = {
     count,
     ...(shares > count && { shares }),
@@ -184,11 +202,12 @@ async function choose(
   };
   const choice = chooseCustodians(inputs);
   const chosen = choice.candidates.filter(({ verdict }) => verdict === "chosen");
-  if (chosen.length < count) throw tooFew(choice, chosen.length, count);
+  if (chosen.length < count) throw tooFew(choice, chosen.length, count, onlyAttested !== undefined);
   await folder.writeChoice(name, inputs);
   const byPin = new Map(offers.map((offer) => [bytesToHex(offer.pin), offer]));
   const textOf = ({ pin }: Judged): string => custodianText(byPin.get(pin) as OfferedCustodian);
-  return { custodians: chosen.map(textOf), standby: settings.standby ?? runnersUp(choice).map(textOf), refresh };
+  const standby = onlyAttested === undefined ? runnersUp(choice) : nextBest(choice);
+  return { custodians: chosen.map(textOf), standby: settings.standby ?? standby.map(textOf), refresh };
 }
 
 async function onLedger({ folder }: KeyAccess, policies: readonly Uint8Array[]): Promise<readonly OfferedCustodian[]> {
@@ -200,64 +219,57 @@ async function onLedger({ folder }: KeyAccess, policies: readonly Uint8Array[]):
   });
 }
 
-/** Queries all candidates, and records their reports, latency and bandwidth in the reputation store. */
-async function survey(
-  client: CustodianClient,
-  trust: ReputationStore,
-  offers: readonly OfferedCustodian[],
-): Promise<readonly Candidate[]> {
-  const reports = new Map<string, readonly Observation[]>();
-  const attested = new Set<string>();
-  const candidates = await inParallel(offers, AT_ONCE, async (offer): Promise<Candidate> => {
-    const pin = bytesToHex(offer.pin);
-    const { endpoint, operator } = offer;
-    const known = { pin, endpoint, operator };
-    try {
-      const nowSeconds = seconds(systemClock);
-      const { beacon: encoded, isCustomer } = await client.beacon(offer);
-      const beacon = decodeBeacon(encoded, offer.pin, { signatures: nativeSignatures, nowSeconds });
-      const measured = await measure(client, trust, offer, beacon.number);
-      reports.set(pin, beacon.observations);
-      if (beacon.attestation !== null && offer.isAttestedBy?.(beacon.attestation, nowSeconds)) attested.add(pin);
-      const { version, load, region } = beacon;
-      const problem = isCustomer ? undefined : "it does not accept this client as a customer";
-      return { ...known, version, load, region: region === "" ? undefined : region, ...measured, problem };
-    } catch (error) {
-      if (!(error instanceof Error)) throw error;
-      return { ...known, problem: error.message };
-    }
-  });
+/**
+ * Examines all candidates, and records their reports in the reputation store.
+ * @throws the examination's failure, if there is a requirement
+ */
+async function survey(access: KeyAccess, offers: readonly OfferedCustodian[], requirement: Wanted["onlyAttested"]) {
+  const examination = await examine(access, offers, requirement);
+  if (requirement !== undefined && examination.failure !== undefined) throw examination.failure;
+  const answers = examination.custodians.flatMap(({ target, answer }) => (answer ? { target, ...answer.beacon } : []));
+  const reports = new Map(answers.map(({ target, observations }) => [bytesToHex(target.pin), observations]));
+  const candidates = examination.custodians.map(candidateOf);
   // Seeds are the initial trust weights of staked or attested candidates. A list from a file has no stakes, so keep the
   // stored seeds if there are no new ones.
-  const seeds = seedsOf(offers, attested);
-  await trust.learn(seeds.size === 0 ? { reports } : { reports, seeds });
-  return candidates;
+  const seeds = seedsOf(offers, new Set(candidates.flatMap(({ pin, isAttested }) => (isAttested ? pin : []))));
+  await access.custodians.trust?.learn(seeds.size === 0 ? { reports } : { reports, seeds });
+  return {
+    candidates: requirement === undefined ? candidates : oneForEachDevice(candidates, examination.custodians),
+    examination,
+  };
 }
 
-/**
- * Measures latency and bandwidth over the connection that an earlier request opened.
- * @param number sequence number of the first beacon. Later beacons must have higher numbers, which prevents replays.
- */
-async function measure(
-  client: CustodianClient,
-  trust: ReputationStore,
-  { pin, endpoint }: OfferedCustodian,
-  number: number,
-): Promise<{ readonly latency: number; readonly bandwidth: number }> {
-  let after = number;
-  const timed = async (padding: number): Promise<number> => {
-    const start = performance.now();
-    const { beacon } = await client.beacon({ pin, endpoint }, padding);
-    const milliseconds = performance.now() - start;
-    after = decodeBeacon(beacon, pin, { signatures: nativeSignatures, nowSeconds: seconds(systemClock), after }).number;
-    return milliseconds;
+function candidateOf(examined: Examined<OfferedCustodian>): Candidate {
+  const { target, answer, silence, attestation } = examined;
+  const { endpoint, operator } = target;
+  const known = { pin: bytesToHex(target.pin), endpoint, operator, attestation: attestation.state };
+  if (answer === undefined) return { ...known, problem: reasonAgainst(examined) ?? silence };
+  const { beacon, isCustomer, latency, bandwidth } = answer;
+  const { version, load, region, attestation: shown } = beacon;
+  const isAttested = (shown !== null && target.isAttestedBy?.(shown, seconds(systemClock))) || undefined;
+  const problem = isCustomer ? reasonAgainst(examined) : "it does not accept this client as a customer";
+  return {
+    ...known,
+    version,
+    load,
+    region: region === "" ? undefined : region,
+    latency,
+    bandwidth,
+    isAttested,
+    problem,
   };
-  const latency = await timed(0);
-  const transfer = Math.max(1, (await timed(SAMPLE_BYTES)) - latency);
-  const bandwidth = Math.round((1_000 * SAMPLE_BYTES) / transfer);
-  trust.note(pin, { kind: "correct", milliseconds: latency });
-  trust.noteBandwidth(pin, bandwidth);
-  return { latency: Math.round(latency), bandwidth };
+}
+
+/** Keeps the first usable candidate for which a device vouches, since a key takes only one. */
+function oneForEachDevice(candidates: readonly Candidate[], examined: readonly Examined[]): readonly Candidate[] {
+  const taken = new Set<number | undefined>();
+  return candidates.map((one, i) => {
+    const device = examined[i]?.attestation.device;
+    if (one.problem !== undefined) return one;
+    if (taken.has(device)) return { ...one, problem: `device ${device} vouches for another candidate too` };
+    taken.add(device);
+    return one;
+  });
 }
 
 /**
@@ -276,7 +288,7 @@ function seedsOf(offers: readonly OfferedCustodian[], attested: ReadonlySet<stri
   return seeds;
 }
 
-function tooFew({ candidates }: Choice, found: number, count: number): SwarmkeepError {
+function tooFew({ candidates }: Choice, found: number, count: number, isAttested: boolean): SwarmkeepError {
   const others = candidates.filter(({ verdict }) => verdict !== "chosen");
   const reasons = others.slice(0, 3).map((one) => `${one.endpoint}: ${exclusion(one)}`);
   const more = others.length > reasons.length ? `; and ${others.length - reasons.length} more` : "";
@@ -285,8 +297,9 @@ function tooFew({ candidates }: Choice, found: number, count: number): Swarmkeep
     {
       kind: "refused",
       code: "custodians-few",
-      advice:
-        "Ask the operators of custodians to serve this client (`--customer` of `custodian init` or `validator init`), or name other candidates.",
+      advice: isAttested
+        ? "`swarmkeep keys custodians --only-attested FLEET:DIGEST` gives each candidate's reason. Name attested custodians with --custodian and --standby if they are not among the candidates."
+        : "Ask the operators of custodians to serve this client (`--customer` of `custodian init` or `validator init`), or name other candidates.",
       details: { found, count, candidates: candidates.length },
     },
   );

@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { awaitingApproval, expectSpareApprover, missingApprovals } from "../core/approval.js";
+import type { AttestationRequirement } from "../core/attested.js";
 import { type DealImported, dealKey } from "../core/ceremony.js";
 import { type Mandate, SILENCE } from "../core/mandate.js";
 import {
@@ -31,10 +32,12 @@ import { versionToFollow, versionsAt } from "./catching-up.js";
 import { mostMissing, pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
+import { expectEligibleRotation, mainPlanOf } from "./eligibility.js";
 import { isOutdated, storeSuccessor } from "./following.js";
 import { deleteGivenUp, isGivenUp } from "./given-up.js";
 import type { KeyFolder, StoredKey } from "./key-folder.js";
 import { type RecoveryFile, forgetAttempt, withRecovery, writeRecoveryFile } from "./recovery-files.js";
+import { readRequirement, writeRequirement } from "./requirement-files.js";
 import { idForName } from "./restoring/labels.js";
 import { completePending } from "./pending-versions.js";
 import { expectUnweighted, weighed, weighingOf } from "./weighing.js";
@@ -56,6 +59,8 @@ export interface NewKey {
   readonly custodians: readonly Custodian[];
   readonly policy: KeyPolicy;
   readonly mandate?: Omit<Mandate, "isListed">;
+  /** Stored with the key, for its rotations. `withCustodians` checks it for the first version. */
+  readonly onlyAttested?: AttestationRequirement;
   /**
    * Folders for the recovery files that the key gets if its policy has too few approvers; the client's folder by
    * default.
@@ -75,8 +80,10 @@ export async function createKey(access: KeyAccess, name: string, key: NewKey): P
   const { plan, files } = await firstPlan(access, name, key);
   // Resume an interrupted creation if all custodians stored their shares, because the ledger may already list the key.
   // Otherwise start afresh: the earlier public key was never shown to the user.
-  if (pending?.receipts !== undefined && isSameKey(pending.record.plan, plan)) return completedRecord(access, name);
-  return carryOut(access, name, plan, undefined, { files });
+  const begun =
+    pending?.receipts !== undefined && isSameKey(pending.record.plan, plan) ? pending.record.plan : undefined;
+  await writeRequirement(access.folder, (begun ?? plan).keyId, key.onlyAttested);
+  return begun === undefined ? carryOut(access, name, plan, undefined, { files }) : completedRecord(access, name);
 }
 
 /**
@@ -113,7 +120,7 @@ export async function firstPlan(
   key: NewKey & Pick<KeyPlan, "imported">,
   mayContinue = true,
 ): Promise<{ readonly plan: KeyPlan; readonly files: readonly RecoveryFile[] }> {
-  const { mandate, recoveryTo: folders, recoveryRecipients: recipients, ...shared } = key;
+  const { mandate, recoveryTo: folders, recoveryRecipients: recipients, onlyAttested: _, ...shared } = key;
   const { user } = access.custodians;
   if (!equalBytes(user, access.folder.identity.pin)) {
     throw new SwarmkeepError(`this client acts as ${describeUser(user)}, which can use keys but not create them`, {
@@ -180,6 +187,8 @@ export interface Rotation {
   readonly policy?: Partial<KeyPolicy>;
   /** Fields to change in the mandate, which lets custodians refresh and repair the key on their own. */
   readonly mandate?: Partial<Mandate> | undefined;
+  /** Replaces the key's attestation requirement; null removes it. */
+  readonly onlyAttested?: AttestationRequirement | null | undefined;
 }
 
 /**
@@ -189,7 +198,7 @@ export interface Rotation {
  * @param rotation may depend on the current plan, which is known only once an interrupted rotation is completed
  * @param onRequested called with the plan of a change, once custodians have recorded this client's request for it
  * @throws SwarmkeepError `custodian-unknown`; `custody-approval` until a change is approved and its delay has passed;
- *   errors from `checkPlan`, `checkSuccessor`, `dealKey` and `storeKey`
+ *   errors from `checkPlan`, `checkSuccessor`, `expectEligibleRotation`, `dealKey` and `storeKey`
  */
 export async function rotateKey(
   access: KeyAccess,
@@ -201,11 +210,13 @@ export async function rotateKey(
   const before = await followed(access, name, settled, { ifLost: true });
   const wanted = typeof rotation === "function" ? rotation(before.plan) : rotation;
   const plan = nextPlan(access, before, await withWeights(access, name, before, wanted));
+  await expectEligibleRotation(access, { plan, before: before.plan }, wanted.onlyAttested);
   if (needsApproval(plan, before.plan)) {
     const from = await requestChange(access, plan, before);
     onRequested?.(plan);
     if (from !== 0) throw awaitingApproval(from, await mostMissing(access, plan, before.plan));
   }
+  await writeRequirement(access.folder, ((await mainPlanOf(access, plan)) ?? plan).keyId, wanted.onlyAttested);
   return beyondListed(access, name, await beyondWithheld(access, name, before, carryOut(access, name, plan, before)));
 }
 
@@ -417,7 +428,8 @@ export async function carryOut(
   // Delete the shares of an abandoned attempt, unless it has receipts: the ledger may then already list it.
   if (begun !== undefined && begun.receipts === undefined)
     await deleteGivenUp(custodians, begun.record, plan, files, folder.addresses);
-  for (const file of files) await writeRecoveryFile({ ...file, record: pending.record });
+  const requirement = await readRequirement(folder, plan.keyId);
+  for (const file of files) await writeRecoveryFile({ ...file, record: pending.record, requirement });
   await folder.write(name, { record: previous, pending, unfinished: stored?.unfinished });
   return completedRecord(access, name);
 }
@@ -446,6 +458,15 @@ export async function usableRecord(folder: KeyFolder, name: string): Promise<Key
     if ((await isOutdated(folder, next)) && !(await folder.isStillHeld?.(next))) throw error;
     return next;
   }
+}
+
+/**
+ * The newest record that custodians have of a key, which is then stored in the background.
+ * @throws errors from `storedRecord`
+ */
+export async function currentRecord(folder: KeyFolder, name: string): Promise<KeyRecord> {
+  const known = await storedRecord(folder, name);
+  return (await folder.successorOf?.(known)) ?? known;
 }
 
 /**

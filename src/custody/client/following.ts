@@ -19,6 +19,7 @@ import {
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type KeyFolder, MAXIMUM_UNLISTED, MAXIMUM_UNNOTIFIED, type StoredKey } from "./key-folder.js";
+import { noteReplacements } from "./replacements.js";
 
 /** Maximum number of successive versions that one search follows. */
 const MAXIMUM_STEPS = 64;
@@ -119,6 +120,7 @@ export async function storeSuccessor(
   // To list a version on the ledger, the customer signs it. So queue only versions that keep the settings that the
   // customer chose.
   const isMandated = [...next.steps, next].every(({ record }) => descendsByMandate(record.plan, known.plan));
+  if (isMandated) await noteReplacements(folder, [known, ...next.steps.map(({ record }) => record), next.record]);
   const bare = { record: next.record, pending: undefined, unfinished: undefined };
   if (!isMandated || plan.version === known.plan.version || !equalBytes(plan.customer, folder.identity.pin))
     return folder.write(name, bare);

@@ -14,6 +14,8 @@
  * trust.cbor        observations of custodians (reputation-store.ts)
  * choices/<name>.json   why the custodians of a key were chosen, if the user has not named them
  * weights/<name>.json   why they have their numbers of shares, if these were derived from trust
+ * attested/<id>     the attestation requirement of a key (requirement-files.ts)
+ * replaced/<id>     custodians that the others have replaced (replacements.ts)
  * inferred/         versions of transit keys that may be a thief's (whole-key/inferred.ts)
  * other-stanzas     digests of age stanzas that are for other keys (../age/other-stanzas.ts)
  * recovery/         recovery files of new keys, until the user has moved them away (recovery-files.ts)

@@ -7,6 +7,7 @@ import type { Provider } from "ethers";
 
 import type { CurveName } from "../../base/crypto/ecdsa/types.js";
 import { type DigestKey, DigestSigner } from "../../ledger/digest-signer.js";
+import type { AttestationRequirement } from "../core/attested.js";
 import { authenticationCode, deriveKey } from "../core/derivation.js";
 import type { EcdsaSignature } from "../core/ecdsa-signing.js";
 import type { OperationRequest } from "../core/operation-approval.js";
@@ -25,6 +26,7 @@ import {
   type CustodianReport,
   type Rotation,
   createKey,
+  currentRecord,
   inspectKey,
   storedRecord,
   usableRecord,
@@ -37,7 +39,7 @@ import { KEYS_ROLE, initialiseKeys } from "./key-folder.js";
 import { type KeySettings, parseCustodian } from "./new-key.js";
 import { type DataBinding, openData, sealData } from "./sealed-data.js";
 import { isSignature, publicKeyObject, signMessage } from "./signatures.js";
-import { addKey, recordOfFile } from "./restoring/held-keys.js";
+import { addKey, keyOfFile } from "./restoring/held-keys.js";
 import { learnKeys, learnName, recipientRecord } from "./restoring/learning.js";
 import { WholeKey } from "./whole-key/whole-key.js";
 
@@ -218,9 +220,9 @@ export class CustodyKeys {
    */
   async rotate(
     name: string,
-    { without = [], custodians = [], shares, threshold }: RotationSettings = {},
+    { without = [], custodians = [], shares, threshold, onlyAttested }: RotationSettings = {},
   ): Promise<KeyRecord> {
-    const rotation: Rotation = { without, custodians: custodians.map(parseCustodian), shares, threshold };
+    const rotation: Rotation = { without, custodians: custodians.map(parseCustodian), shares, threshold, onlyAttested };
     return (await this.#whole(name)).rotate(rotation);
   }
 
@@ -228,7 +230,8 @@ export class CustodyKeys {
    * Returns each custodian's report on its shares, and on pending changes or deletions that a user may want to cancel.
    */
   async inspect(name: string): Promise<CustodianReport[]> {
-    return inspectKey(this.#access, await this.#stored(name));
+    await learnName(this.#access, name);
+    return inspectKey(this.#access, await currentRecord(this.#access.folder, name));
   }
 
   /** Returns a key's history from its custodians' logs, and any contradictions among the logs or with the ledger. */
@@ -283,7 +286,7 @@ export class CustodyKeys {
    * @throws Refusal `malformed`; SwarmkeepError `key-exists`
    */
   async add(name: string, exported: Uint8Array): Promise<KeyRecord> {
-    return addKey(this.#access, name, await recordOfFile(this.#access, exported, `given for ${name}`));
+    return addKey(this.#access, name, await keyOfFile(this.#access, exported, `given for ${name}`));
   }
 
   /**
@@ -336,4 +339,6 @@ export interface RotationSettings {
   readonly shares?: number | undefined;
   /** A new threshold, which may not be lower than the current one. */
   readonly threshold?: number | undefined;
+  /** Replaces the key's attestation requirement, as after a change of the fleet's policy; null removes it. */
+  readonly onlyAttested?: AttestationRequirement | null | undefined;
 }

@@ -3,6 +3,7 @@ import { hexToBytes } from "@noble/hashes/utils.js";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { type Custodian, type KeyKind, defaultThreshold, shareCount } from "../core/plan.js";
+import type { AttestationRequirement } from "../core/attested.js";
 import type { PermittedHours } from "../core/hours.js";
 import { type Mandate, SILENCE, type Target } from "../core/mandate.js";
 import { DELETION_DELAY, OPERATION, type Operation } from "../core/policy.js";
@@ -24,6 +25,11 @@ export interface KeySettings {
   readonly candidates?: readonly OfferedCustodian[];
   /** Digests of appraisal policies: candidates whose machines satisfy one start with a higher trust score. */
   readonly policies?: readonly Uint8Array[];
+  /**
+   * Gives shares only to custodians for which a machine of this fleet vouches, with a current pass under this policy.
+   * The key needs a standby custodian, and the client a mesh. Later rotations keep the requirement.
+   */
+  readonly onlyAttested?: AttestationRequirement | undefined;
   /** Total number of shares, distributed among the custodians by trust score. Defaults to one per custodian. */
   readonly shares?: number | undefined;
   /**
@@ -113,6 +119,7 @@ export function newKeyOf(settings: NamedKeySettings, client: Uint8Array): NewKey
       ...(settings.approvers && { approvers: settings.approvers }),
       ...(settings.changeApprovals !== undefined && { changeApprovals: settings.changeApprovals }),
     },
+    ...(settings.onlyAttested && { onlyAttested: settings.onlyAttested }),
     ...(settings.recoveryTo && { recoveryTo: settings.recoveryTo }),
     ...(settings.recoveryRecipients && { recoveryRecipients: settings.recoveryRecipients }),
     ...(mandate && { mandate: { standby: [], silence: SILENCE.standard, refresh: 0, ...mandate } }),

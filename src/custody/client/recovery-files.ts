@@ -13,6 +13,7 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
 import { ageFormOf } from "../core/age-format.js";
 import { approversOf, isAmong, missingApprovers } from "../core/approval.js";
+import { type AttestationRequirement, requirementText } from "../core/attested.js";
 import type { KeyPolicy } from "../core/policy.js";
 import { type KeyRecord, encodeRecord } from "../core/record.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../base/net/tls-identity.js";
@@ -30,6 +31,7 @@ import { isBegunWithoutNote, separateMacFile } from "./compat/older-files.js";
 import { CustodianClient } from "./custodian-client.js";
 import { exportedRecord } from "./exported-keys.js";
 import type { KeyFolder } from "./key-folder.js";
+import { adoptRequirement, requirementIn } from "./requirement-files.js";
 import { targetsOf } from "../core/address.js";
 
 const FORMAT = "swarmkeep recovery 1";
@@ -42,6 +44,8 @@ export interface RecoveryFile {
   readonly identity: TlsIdentity;
   /** Undefined until custodians have agreed on the key. */
   readonly record: KeyRecord | undefined;
+  /** The key's attestation requirement when the file was written, for the client that takes a lost one's place. */
+  readonly requirement?: AttestationRequirement | undefined;
   /** If set, the file is encrypted when it is written. */
   readonly encrypter?: AgeEncrypter | undefined;
   /**
@@ -81,7 +85,12 @@ export function isRecoveryContent(content: Uint8Array): boolean {
   return ageFormOf(content) !== undefined || new TextDecoder().decode(content).includes(`"${FORMAT}"`);
 }
 
-const RECOVERY = v.object({ format: v.literal(FORMAT), key: v.string(), record: v.nullable(v.string()) });
+const RECOVERY = v.object({
+  format: v.literal(FORMAT),
+  key: v.string(),
+  record: v.nullable(v.string()),
+  onlyAttested: v.optional(v.converted("a fleet and a policy", (text) => requirementIn(String(text)))),
+});
 
 /**
  * Reads and parses an unencrypted recovery file.
@@ -107,10 +116,10 @@ export async function readRecoveryFile(path: string, given?: Uint8Array): Promis
       details: { path },
     });
   try {
-    const { key, record } = v.readJson(RECOVERY, content, damaged);
+    const { key, record, onlyAttested: requirement } = v.readJson(RECOVERY, content, damaged);
     const decoded = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text, "base64"));
     const identity = await tlsIdentity(decoded(key));
-    return { path, identity, record: record === null ? undefined : exportedRecord(decoded(record)) };
+    return { path, identity, requirement, record: record === null ? undefined : exportedRecord(decoded(record)) };
   } catch (error) {
     if (error instanceof SwarmkeepError && error.code === "bad-recovery-file") throw error;
     // The cause is left out, because its message could quote the private key.
@@ -128,6 +137,7 @@ export async function writeRecoveryFile({
   path,
   identity,
   record,
+  requirement,
   encrypter,
   note,
   replaces,
@@ -138,6 +148,7 @@ export async function writeRecoveryFile({
     pin: toHex0x(identity.pin),
     key: identity.key.export({ format: "der", type: "pkcs8" }).toString("base64"),
     record: record === undefined ? null : Buffer.from(encodeRecord(record)).toString("base64"),
+    onlyAttested: requirement && requirementText(requirement),
   };
   const text = `${JSON.stringify(content, undefined, 2)}\n`;
   const written = (await encrypter?.encrypt(text)) ?? new TextEncoder().encode(text);
@@ -171,8 +182,13 @@ export async function forgetAttempt(folder: KeyFolder, name: string, { plan }: K
  * Writes a file with a new private key.
  * @throws SwarmkeepError `recovery-exists`, and errors from `ageEncrypter` and the file system
  */
-export async function newRecoveryFile(path: string, record?: KeyRecord, recipient?: string): Promise<RecoveryFile> {
-  const file = { ...(await drawnFile(path, recipient)), record };
+export async function newRecoveryFile(
+  path: string,
+  record?: KeyRecord,
+  recipient?: string,
+  requirement?: AttestationRequirement,
+): Promise<RecoveryFile> {
+  const file = { ...(await drawnFile(path, recipient)), record, requirement };
   await writeRecoveryFile(file);
   return file;
 }
@@ -316,6 +332,7 @@ export async function connectAs(folder: KeyFolder, name: string, file: RecoveryF
       });
     }
     const isCustomer = stored !== undefined && equalBytes(stored.plan.customer, folder.identity.pin);
+    if (!isCustomer) await adoptRequirement(folder, record.plan.keyId, file.requirement);
     if (record !== stored && !isCustomer) {
       await folder.alone(() => folder.write(name, { record, pending: undefined, unfinished: undefined }));
     }

@@ -1,5 +1,6 @@
 /** Schemas of the stored inputs from which a key's custodians were chosen and weighed. */
 import * as v from "../../base/encoding/schema.js";
+import { ATTESTATION_STATES } from "../core/attested.js";
 import type { ChoiceInputs } from "../core/choice.js";
 import { type WeightInputs, weighCustodians } from "../core/weights.js";
 
@@ -22,6 +23,8 @@ const CANDIDATE = v.looseObject({
   ...CUSTODIAN,
   ...v.each(["region", "version", "problem"], v.optional(v.string())),
   ...v.each(["load", "latency", "bandwidth"], v.optional(v.number())),
+  attestation: v.optional(v.oneOf(ATTESTATION_STATES)),
+  isAttested: v.optional(v.boolean()),
 });
 
 export const CHOICE: v.Schema<ChoiceInputs> = v.looseObject({

@@ -2,6 +2,7 @@
  * Chooses the custodians of a new key when there are more candidates than it needs (docs/protocol/custody.md, section
  * 7). The choice depends on its inputs alone, which the client keeps, so that it can be explained later.
  */
+import type { AttestationState } from "./attested.js";
 import { BANDWIDTH_FLOOR } from "./selection.js";
 import { TRUST_FLOOR, type Trust, type TrustInputs, trustIn } from "./trust.js";
 
@@ -21,6 +22,10 @@ export interface Candidate {
   readonly latency?: number | undefined;
   /** Bytes a second. */
   readonly bandwidth?: number | undefined;
+  /** What the candidate has shown of its machine. It does not affect the choice, except through `problem` and trust. */
+  readonly attestation?: AttestationState | undefined;
+  /** Whether a pass under one of the client's policies has raised its trust. */
+  readonly isAttested?: boolean | undefined;
   /** Why the candidate is unusable, such as being unreachable or refusing this client. */
   readonly problem?: string | undefined;
 }
@@ -125,6 +130,11 @@ export function runnersUp({ candidates }: Choice): readonly Judged[] {
     if (one.operator === undefined || taken.every(({ operator }) => operator !== one.operator)) taken.push(one);
   }
   return taken.slice(count, count + STANDBY);
+}
+
+/** Picks standby custodians of any operator, for candidates that all have one operator anyway, such as those of a fleet. */
+export function nextBest({ candidates }: Choice): readonly Judged[] {
+  return candidates.filter(({ verdict }) => ["behind", "region", "operator"].includes(verdict)).slice(0, STANDBY);
 }
 
 function timeOf({ latency = 0, load = 0 }: Candidate): number {

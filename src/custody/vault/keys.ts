@@ -12,7 +12,7 @@ import { isEarly } from "../client/compat/early-versions.js";
 import { type KeyAccess, hasCustomerOf, isCustomerOf, usableRecord } from "../client/custody-keys.js";
 import { expectKept, presentKeys, releaseName } from "../client/deleted-keys.js";
 import { MAXIMUM_NAME_LENGTH } from "../client/key-folder.js";
-import { addCodes, addVersion } from "../client/whole-key/adding.js";
+import { addFirstCodes, addVersion } from "../client/whole-key/adding.js";
 import { findSubkeys } from "../client/whole-key/finding.js";
 import { isInferred } from "../client/whole-key/inferred.js";
 import { isSubkeyOf, namedSlots, slotName, subkeysIn } from "../client/whole-key/names.js";
@@ -340,7 +340,7 @@ export class TransitKeys {
       const main = known ?? (await this.#first(name, kind, chosen));
       // Do not add a MAC key to a key from older software, which may already have one that this folder lacks.
       const mayAdd = this.creates && roleOf(main.plan.keyId) === "main" && isCustomerOf(access, main);
-      if (mayAdd) await addCodes(access, name, main, 1);
+      if (mayAdd) await addFirstCodes(access, name, main);
       return expectKey(await this.find(name));
     });
   }

@@ -74,8 +74,18 @@ describe("swarmkeep keys explain", () => {
       "127.0.0.1:1 refuses connections",
     ]);
     expect((await keys("custodians", "deploy")).stdout).to.match(
-      /^custodian +shares +trust +expected +state\n0x\S+ +1 +0\.5/,
+      /^custodian +shares +trust +latency +bandwidth +attestation +state\n0x\S+ +1 +0\.5/,
     );
+  });
+
+  it("warns that --attested has no effect on the candidates of a file", async () => {
+    const options = ["--candidates", file, "--attested", "ab".repeat(32)];
+    for (const words of [["custodians"], ["create", "lenient", "--custodians", "3"]]) {
+      const { code, stderr } = await keys(...words, ...options);
+      expect(code, stderr).to.equal(0);
+      expect(stderr).to.contain(`--attested has no effect on the candidates in ${file}`);
+    }
+    expect((await keys("custodians", "--candidates", file)).stderr).to.equal("");
   });
 
   it("lists and uses other keys if the file of one is damaged", async () => {

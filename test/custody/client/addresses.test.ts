@@ -73,7 +73,7 @@ describe("custodians that change their address", () => {
 
   it("are found through a peer by a running agent, another user, a coordinator and a recovery file", async () => {
     await create();
-    await addKey(world.other, "key", record);
+    await addKey(world.other, "key", { record });
     const agent = await opened();
     await agent.custodians.sign(record, MESSAGE);
     await move(0, 1);

@@ -1,7 +1,7 @@
 /** The SSH agent with OpenSSH's programs and server, and with single requests of RFC 9987. */
-import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { type Socket, connect } from "node:net";
 import { userInfo } from "node:os";
 import { join } from "node:path";
@@ -9,7 +9,6 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { concatBytes, toBytes } from "../../../src/base/crypto/bytes.js";
-import { freePorts } from "../../../src/base/net/free-ports.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
 import { publicLine } from "../../../src/commands/custody/describe.js";
 import { type NewKey, createKey, storedRecord } from "../../../src/custody/client/custody-keys.js";
@@ -21,8 +20,8 @@ import { type RunningAgent, startSshAgent } from "../../../src/custody/ssh/ssh-a
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type Ran, withTool } from "../../tools.js";
 import { type CustodianServer, codeOf, keysClient, newKey, startCustodians } from "../client/custodian-servers.js";
+import { SSHD, type SshServer, startSshServer } from "./ssh-server.js";
 
-const SSHD = "/usr/sbin/sshd";
 const [FAILURE, SUCCESS, SIGNATURE] = [5, 6, 14];
 
 describe("the SSH agent", () => {
@@ -177,42 +176,24 @@ describe("the SSH agent", () => {
   });
 
   withTool(SSHD, "logins by SSH", () => {
-    let sshd: ChildProcess;
-    let log = "";
-    let ssh: string[];
+    let server: SshServer;
+    let ssh: readonly string[];
     const { username } = userInfo();
 
     before(async () => {
-      // For the server's privilege separation; the system's service creates it too.
-      if (process.getuid?.() === 0) await mkdir("/run/sshd", { recursive: true, mode: 0o755 });
-      const [port = 0] = await freePorts(1);
-      await succeed("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "host");
-      await writeFile(at("known"), `[127.0.0.1]:${port} ${await readFile(at("host.pub"), "utf8")}`);
-      const settings = [
-        `ListenAddress=127.0.0.1:${port}`,
+      server = await startSshServer(folder, [
         `AuthorizedKeysFile=${at("any.pub")}`,
         `TrustedUserCAKeys=${at("authority.pub")}`,
-        "PidFile=none",
-        "StrictModes=no",
-        "PasswordAuthentication=no",
-        "PermitRootLogin=prohibit-password",
-      ];
-      const words = ["-D", "-e", "-f", "/dev/null", "-h", at("host"), ...settings.flatMap((one) => ["-o", one])];
-      sshd = spawn(SSHD, words, { stdio: ["ignore", "ignore", "pipe"] });
-      const listens = new Promise<void>((resolve) => {
-        sshd.stderr?.on("data", (part: Buffer) => (log += part.toString()).includes("Server listening") && resolve());
-      });
-      await Promise.race([listens, once(sshd, "exit")]);
-      const options = ["BatchMode=yes", "PreferredAuthentications=publickey", `UserKnownHostsFile=${at("known")}`];
-      ssh = ["-F", "none", "-p", `${port}`, ...options.flatMap((one) => ["-o", one]), `${username}@127.0.0.1`];
+      ]);
+      ssh = server.words;
     });
-    after(() => sshd?.kill("SIGTERM"));
+    after(() => server?.stop());
 
     it("logs in while one custodian is away", async () => {
       const [, away] = servers as [CustodianServer, CustodianServer];
       await away.stop();
       const { stdout, stderr } = await tool("ssh", ...ssh, "echo inside").finally(() => away.start());
-      expect(stdout, `${stderr}\n${log}`).to.equal("inside\n");
+      expect(stdout, `${stderr}\n${server.log()}`).to.equal("inside\n");
     });
 
     for (const kind of ["ed25519", "p256"] as const) {
@@ -222,7 +203,7 @@ describe("the SSH agent", () => {
         await serve({ names: [kind], certificates: [at(`${kind}-cert.pub`)] });
         expect(await offered()).to.deep.equal([`${kind} certificate`, kind]);
         const { stdout, stderr } = await tool("ssh", "-A", ...ssh, `ssh ${ssh.join(" ")} echo second hop`);
-        expect(stdout, `${stderr}\n${log}`).to.equal("second hop\n");
+        expect(stdout, `${stderr}\n${server.log()}`).to.equal("second hop\n");
         await serve({ names: [kind] });
         expect((await tool("ssh", ...ssh, "true")).stderr).to.include("Permission denied");
         const files = ["-o", "IdentitiesOnly=yes", "-i", `${kind}.pub`, "-o", `CertificateFile=${kind}-cert.pub`];

@@ -11,6 +11,7 @@ import { expect } from "chai";
 import { httpRequest } from "../../../src/base/net/http-request.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
+import { contextOf } from "../../../src/terminal/command.js";
 import { type TransitOptions, serveTransit } from "../../../src/commands/custody/transit.js";
 import { createKey, storedRecord } from "../../../src/custody/client/custody-keys.js";
 import { FOLLOW_MILLISECONDS } from "../../../src/custody/vault/version-search.js";
@@ -231,7 +232,7 @@ describe("the server of the transit API", () => {
     const user = "ab".repeat(32);
     const custodian = agent.custodians.map(({ identity, endpoint }) => `${bytesToHex(identity.pin)}@${endpoint}`);
     const options = { vault: "127.0.0.1:0", vaultMount: ["kms/"], custodian, user: [user], daily: "7", refresh: "30d" };
-    const served = await serveTransit({ ...options, allow: ["ssh-login"] }, agent.client, silentLogger);
+    const served = await serveTransit(contextOf({}), { ...options, allow: ["ssh-login"] }, agent.client, silentLogger);
     stops.push(() => served?.stop());
     await ask({ address: served?.vault.address ?? "", token: agent.token }, "POST", "kms/encrypt/ruled", { plaintext });
     for (const name of ["ruled", "ruled@mac"]) {
@@ -256,7 +257,7 @@ describe("the server of the transit API", () => {
       [{ vault: "0", custodian: ["nobody"] }, "bad-custodian"],
     ];
     for (const [options, code] of refusals)
-      expect(await codeOf(serveTransit(options, agent.client, silentLogger))).to.equal(code);
+      expect(await codeOf(serveTransit(contextOf({}), options, agent.client, silentLogger))).to.equal(code);
   });
 
   withTool("openssl", "TLS of the transit API", () => {

@@ -28,6 +28,7 @@ import {
 } from "../custody-keys.js";
 import { presentKeys } from "../deleted-keys.js";
 import { deleteGivenUp } from "../given-up.js";
+import { writeRequirement } from "../requirement-files.js";
 import { signMessage } from "../signatures.js";
 import { expectSameSettings } from "./same-settings.js";
 import type { SecretKey } from "./secret-key.js";
@@ -124,10 +125,12 @@ async function dealOnce(
     // Finish or delete the interrupted attempt first. Dealing again would leave its shares of this secret at the
     // custodians.
     const isSame = isSameKey(pending.record.plan, plan);
+    if (isSame) await writeRequirement(access.folder, pending.record.plan.keyId, settings.onlyAttested);
     if (isSame && (await tryCompletePending(access, name)).record !== undefined) return;
     if (isSame) ({ plan, files } = await firstPlan(access, name, key, false));
     await deleteGivenUp(access.custodians, pending.record, plan, files, access.folder.addresses);
   }
+  await writeRequirement(access.folder, plan.keyId, settings.onlyAttested);
   const engine = isEcdsa(kind) ? await loadEcdsaEngine() : undefined;
   const ecdsa = engine && new Secrets(engine, curveOf(plan), random);
   await carryOut(access, name, plan, undefined, {

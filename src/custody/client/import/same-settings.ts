@@ -1,6 +1,7 @@
 /** Compares the settings of a repeated import with the key that the first one has made. */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { isAmong, missingApprovers } from "../../core/approval.js";
+import { requirementText } from "../../core/attested.js";
 import { describeHours } from "../../core/hours.js";
 import type { KeyRecord } from "../../core/record.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
@@ -8,6 +9,7 @@ import type { NewKey } from "../custody-keys.js";
 import type { KeyFolder } from "../key-folder.js";
 import { custodianText } from "../new-key.js";
 import { recoveryPaths } from "../recovery-files.js";
+import { readRequirement } from "../requirement-files.js";
 
 type Settings = Omit<NewKey, "kind">;
 
@@ -15,7 +17,8 @@ type Settings = Omit<NewKey, "kind">;
 const IMPORT_SECONDS = 3_600;
 
 /** Returns the settings in comparable form, keyed by their command-line options. */
-function valuesOf({ threshold, custodians, policy, mandate }: Settings): Readonly<Record<string, unknown>> {
+function valuesOf(settings: Settings): Readonly<Record<string, unknown>> {
+  const { threshold, custodians, policy, mandate, onlyAttested } = settings;
   return {
     "--custodian": sorted(custodians.map((one) => `${custodianText(one)},${one.shares}`)),
     "--threshold": threshold,
@@ -30,6 +33,7 @@ function valuesOf({ threshold, custodians, policy, mandate }: Settings): Readonl
     "--standby": sorted((mandate?.standby ?? []).map(custodianText)),
     "--silence": mandate?.silence,
     "--refresh": mandate?.refresh,
+    "--only-attested": onlyAttested && requirementText(onlyAttested),
   };
 }
 
@@ -48,7 +52,8 @@ export async function expectSameSettings(
   wanted: Settings,
 ): Promise<void> {
   const { plan } = record;
-  const [given, actual] = [wanted, plan].map(valuesOf) as [Record<string, unknown>, Record<string, unknown>];
+  const onlyAttested = await readRequirement(folder, plan.keyId);
+  const [given, actual] = [valuesOf(wanted), valuesOf({ ...plan, ...(onlyAttested && { onlyAttested }) })];
   const options = Object.keys(given).filter((option) => given[option] !== actual[option]);
 
   // Besides the named approvers, expect only the recovery files that the first import added.

@@ -8,6 +8,7 @@ import { equalBytes } from "../../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { inParallel } from "../../../base/runtime/in-parallel.js";
 import type { Target } from "../../core/mandate.js";
+import type { AttestationRequirement } from "../../core/attested.js";
 import { followsListed } from "../../core/directory.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { slotOf } from "../../core/subkeys.js";
@@ -16,6 +17,7 @@ import { type KeyAccess, isCustomerOf } from "../custody-keys.js";
 import { releaseName } from "../deleted-keys.js";
 import { addRecord, exportedRecord } from "../exported-keys.js";
 import { isRecoveryContent, readRecoveryFile } from "../recovery-files.js";
+import { adoptRequirement } from "../requirement-files.js";
 import { findSubkeys } from "../whole-key/finding.js";
 import { labelOf } from "./labels.js";
 import { learnKeys } from "./learning.js";
@@ -97,15 +99,21 @@ export async function heldRecord(access: KeyAccess, keyId: Uint8Array, others: r
   });
 }
 
+/** A key that is to be added to the folder. */
+export interface AddedKey {
+  readonly record: KeyRecord;
+  readonly requirement?: AttestationRequirement | undefined;
+}
+
 /**
  * Returns an exported record, or the newest record of the key in a recovery file. The file's private key is not used.
  * @param path for messages
  * @throws Refusal `malformed`; SwarmkeepError `recovery-without-key`, and errors from `readRecoveryFile`
  */
-export async function recordOfFile({ custodians }: KeyAccess, content: Uint8Array, path: string): Promise<KeyRecord> {
-  if (!isRecoveryContent(content)) return exportedRecord(content);
-  const { record } = await readRecoveryFile(path, Uint8Array.from(content));
-  if (record !== undefined) return (await custodians.successor(record))?.record ?? record;
+export async function keyOfFile({ custodians }: KeyAccess, content: Uint8Array, path: string): Promise<AddedKey> {
+  if (!isRecoveryContent(content)) return { record: exportedRecord(content) };
+  const { record, requirement } = await readRecoveryFile(path, Uint8Array.from(content));
+  if (record !== undefined) return { record: (await custodians.successor(record))?.record ?? record, requirement };
   throw new SwarmkeepError(`the recovery file ${path} has no record of a key`, {
     kind: "usage",
     code: "recovery-without-key",
@@ -118,12 +126,15 @@ export async function recordOfFile({ custodians }: KeyAccess, content: Uint8Arra
  * Adds a key, with its versions if this client is its customer. Takes the folder's lock.
  * @throws SwarmkeepError from `addRecord`
  */
-export async function addKey(access: KeyAccess, name: string, record: KeyRecord): Promise<KeyRecord> {
-  const created = (await labelOf(access, record))?.created;
+export async function addKey(access: KeyAccess, name: string, { record, requirement }: AddedKey): Promise<KeyRecord> {
+  const label = await labelOf(access, record);
   const isProven = await isAheadOfLedger(access, record);
   await access.folder.alone(async () => {
     await releaseName(access, name);
-    await addRecord(access, name, record, { created, isProven });
+    // A key that the folder has keeps its state, which may be that its requirement was removed.
+    if ((await access.folder.find(name)) === undefined)
+      await adoptRequirement(access.folder, record.plan.keyId, (label ?? { requirement }).requirement);
+    await addRecord(access, name, record, { created: label?.created, isProven });
   });
   if (isCustomerOf(access, record)) await findSubkeys(access, name, record);
   return record;

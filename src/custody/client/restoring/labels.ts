@@ -7,9 +7,10 @@ import { createCipheriv, createDecipheriv, createHmac, hkdfSync, randomBytes } f
 
 import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
-import { boolean, bytes, tuple, uint } from "../../../base/encoding/reader.js";
+import { boolean, bytes, extendedTuple, tuple, uint } from "../../../base/encoding/reader.js";
 import type { TlsIdentity } from "../../../base/net/tls-identity.js";
 import { TAG } from "../../../base/statements/tags.js";
+import type { AttestationRequirement } from "../../core/attested.js";
 import { LABEL_BYTES } from "../../core/holdings.js";
 import type { Target } from "../../core/mandate.js";
 import { type KeyRecord, decodeRecord, encodeRecord } from "../../core/record.js";
@@ -18,6 +19,7 @@ import type { Access } from "../catching-up.js";
 import { type KeyFolder, MAXIMUM_NAME_LENGTH, checkedName } from "../key-folder.js";
 import { isInferred, noteInferred } from "../whole-key/inferred.js";
 import { forgetAttempt } from "../recovery-files.js";
+import { adoptRequirement, readRequirement } from "../requirement-files.js";
 
 export interface Label {
   readonly name: string;
@@ -29,15 +31,14 @@ export interface Label {
    */
   readonly isInherited: boolean;
   readonly record: KeyRecord;
+  readonly requirement?: AttestationRequirement | undefined;
 }
 
 const [NONCE_BYTES, TAG_BYTES, SALT_BYTES] = [12, 16, 6];
-const readLabel = tuple({
-  name: bytes(MAXIMUM_NAME_LENGTH),
-  created: uint(),
-  isInherited: boolean,
-  record: bytes(1, 32_768),
-});
+const readLabel = extendedTuple(
+  { name: bytes(MAXIMUM_NAME_LENGTH), created: uint(), isInherited: boolean, record: bytes(1, 32_768) },
+  { requirement: tuple<AttestationRequirement>({ fleet: uint(), policy: bytes(32) }) },
+);
 
 function secretOf({ key }: TlsIdentity, use: "label" | "name"): Buffer {
   const scalar = Buffer.from(key.export({ format: "jwk" }).d as string, "base64url");
@@ -62,11 +63,12 @@ export function isIdForName(identity: TlsIdentity, name: string, keyId: Uint8Arr
   return equalBytes(keyId, idForName(identity, name, keyId.subarray(0, SALT_BYTES)));
 }
 
-function seal(identity: TlsIdentity, { name, created, isInherited, record }: Label): Uint8Array {
+function seal(identity: TlsIdentity, { name, created, isInherited, record, requirement }: Label): Uint8Array {
   const padded = new TextEncoder().encode(name.padEnd(MAXIMUM_NAME_LENGTH));
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv("aes-256-gcm", secretOf(identity, "label"), nonce).setAAD(record.plan.keyId);
-  const content = encodeCbor([padded, created, isInherited, encodeRecord(record)]);
+  const required = requirement === undefined ? [] : [[requirement.fleet, requirement.policy]];
+  const content = encodeCbor([padded, created, isInherited, encodeRecord(record), ...required]);
   return concatBytes(nonce, cipher.update(content), cipher.final(), cipher.getAuthTag());
 }
 
@@ -76,7 +78,7 @@ function unseal(identity: TlsIdentity, keyId: Uint8Array, sealed: Uint8Array): L
   const decipher = createDecipheriv("aes-256-gcm", secretOf(identity, "label"), nonce, { authTagLength: TAG_BYTES });
   decipher.setAAD(keyId).setAuthTag(sealed.subarray(-TAG_BYTES));
   const content = concatBytes(decipher.update(sealed.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final());
-  const label = readLabel(decodeCbor(content, "label", { maximumLength: LABEL_BYTES, maximumDepth: 1 }), "label");
+  const label = readLabel(decodeCbor(content, "label", { maximumLength: LABEL_BYTES, maximumDepth: 2 }), "label");
   const name = checkedName(new TextDecoder().decode(label.name).trimEnd());
   return { ...label, name, record: decodeRecord(label.record) };
 }
@@ -84,8 +86,14 @@ function unseal(identity: TlsIdentity, keyId: Uint8Array, sealed: Uint8Array): L
 /** Stores the label of a key in the folder at one custodian. @throws SwarmkeepError of the request */
 export async function storeLabel(access: Access, target: Target, name: string, record: KeyRecord): Promise<void> {
   const { folder, custodians } = access;
-  const label = { name, record, created: await folder.time(name), isInherited: await isInferred(folder, record) };
   const { keyId, version } = record.plan;
+  const label = {
+    name,
+    record,
+    created: await folder.time(name),
+    isInherited: await isInferred(folder, record),
+    requirement: await readRequirement(folder, keyId),
+  };
   await custodians.exchangeLabel(target, { keyId, labelled: version, sealed: seal(folder.identity, label) });
 }
 
@@ -108,7 +116,9 @@ export async function labelOf(access: Access, { plan }: KeyRecord): Promise<Labe
 }
 
 /** Writes a key that was found at its custodians. The caller must hold the folder's lock. */
-export async function storeFound(folder: KeyFolder, { name, created, isInherited, record }: Label): Promise<void> {
+export async function storeFound(folder: KeyFolder, label: Label): Promise<void> {
+  const { name, created, isInherited, record, requirement } = label;
+  await adoptRequirement(folder, record.plan.keyId, requirement);
   if (isInherited) await noteInferred(folder, record);
   await folder.write(name, { record, pending: undefined, unfinished: undefined }, created);
   await forgetAttempt(folder, name, record);

@@ -11,14 +11,16 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { when } from "../../../base/statements/time.js";
 import { notCustomer } from "../changes.js";
 import { type KeyAccess, createKey, isCustomerOf, newestRecord } from "../custody-keys.js";
+import { expectEligibleCustodians } from "../eligibility.js";
 import { hasInferredKey } from "./inferred.js";
 import { latestSubkey, slotName } from "./names.js";
 
 /**
  * Creates the next version of a transit key. Can be repeated after an interruption.
- * @throws SwarmkeepError `not-customer`, `too-many-versions`, and errors from `createKey`
+ * @param isHandover whether the version replaces those that a thief may know, which a failed machine must not delay
+ * @throws SwarmkeepError `not-customer`, `too-many-versions`, and errors from `expectEligibleCustodians` and `createKey`
  */
-export async function addVersion(access: KeyAccess, name: string): Promise<void> {
+export async function addVersion(access: KeyAccess, name: string, { isHandover = false } = {}): Promise<void> {
   const main = await newestRecord(access, name);
   if (!isCustomerOf(access, main)) throw notCustomer("add a version");
   let version = ((await latestSubkey(access.folder, name))?.version ?? 1) + 1;
@@ -32,16 +34,24 @@ export async function addVersion(access: KeyAccess, name: string): Promise<void>
       details: { name },
     });
   }
+  if (!isHandover) await expectEligibleCustodians(access, main.plan);
   // Create the MAC key first, so that no version ever exists without it.
-  await addCodes(access, name, main, version);
+  if (await lacksCodes(access, name, main, version)) await addSubkey(access, name, main, { version, isMac: true });
   await addSubkey(access, name, main, { version, isMac: false });
 }
 
-/** Creates a version's MAC key, unless it exists or the version is a `prf` key, which computes MACs itself. */
-export async function addCodes(access: KeyAccess, name: string, main: KeyRecord, version: number): Promise<void> {
-  const slot = { version, isMac: true };
-  if (main.plan.kind === "prf" || (await access.folder.find(slotName(name, slot)))?.record !== undefined) return;
-  await addSubkey(access, name, main, slot);
+/** Creates the MAC key of version 1, if that is needed. @throws errors from `expectEligibleCustodians` and `createKey` */
+export async function addFirstCodes(access: KeyAccess, name: string, main: KeyRecord): Promise<void> {
+  if (!(await lacksCodes(access, name, main, 1))) return;
+  await expectEligibleCustodians(access, main.plan);
+  await addSubkey(access, name, main, { version: 1, isMac: true });
+}
+
+/** Whether a version still needs its MAC key. A `prf` key computes MACs itself. */
+async function lacksCodes({ folder }: KeyAccess, name: string, main: KeyRecord, version: number): Promise<boolean> {
+  return (
+    main.plan.kind !== "prf" && (await folder.find(slotName(name, { version, isMac: true })))?.record === undefined
+  );
 }
 
 async function addSubkey(access: KeyAccess, name: string, main: KeyRecord, slot: Slot): Promise<void> {

@@ -281,7 +281,7 @@ export class WholeKey {
     const latest = await latestSubkey(folder, this.name);
     const isUnmarked = latest !== undefined && roleOf(latest.record.plan.keyId) === "unmarked";
     if (!isUnmarked && !(await hasInferredKey(folder, this.name, latest?.version ?? 1))) return;
-    await addVersion(this.#access, this.name).catch((error: unknown) => {
+    await addVersion(this.#access, this.name, { isHandover: true }).catch((error: unknown) => {
       throw about(`${this.name} is handed over, and still needs a new version`, error);
     });
   }

@@ -43,7 +43,7 @@ const KEYS: readonly Column<KeyLine>[] = [
 ];
 
 const NO_KEYS =
-  "There are no keys yet. `swarmkeep up` prints the commands for a first key. In another mesh, run `swarmkeep keys init --mesh mesh.json`, fund the account that it prints, and run `swarmkeep keys create deploy --threshold 3 --custodians 5`.";
+  "There are no keys yet. `swarmkeep up` prints the commands for a first key. In another mesh, run `swarmkeep keys init --mesh mesh.json`, fund the account that it prints, and run `swarmkeep keys create deploy --threshold 2 --custodians 3`.";
 
 function All(): JSX.Element {
   const totals = useData<KeyTotals>("/key-totals");

@@ -1,0 +1,162 @@
+/**
+ * Enforces a key's attestation requirement before this client gives out shares (docs/protocol/custody.md, section 19).
+ * Between these checks, holds on the ledger make the custodians replace a machine that fails.
+ */
+import { equalBytes } from "../../base/crypto/bytes.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import type { AttestationRequirement } from "../core/attested.js";
+import type { Target } from "../core/mandate.js";
+import { type KeyPlan, needsApproval } from "../core/plan.js";
+import { roleOf, slotOf } from "../core/subkeys.js";
+import type { Access } from "./catching-up.js";
+import { type Examined, examine } from "./examination.js";
+import { custodianText } from "./new-key.js";
+import { readRequirement } from "./requirement-files.js";
+
+interface Parties {
+  readonly custodians: readonly Target[];
+  readonly mandate?: { readonly standby: readonly Target[] } | undefined;
+}
+
+const standbyOf = ({ mandate }: Parties): readonly Target[] => mandate?.standby ?? [];
+
+/**
+ * Checks all custodians and standby custodians of a new key, and returns the key with the index of the device that
+ * vouches for each. Without the index, the others would not notice that device's hold.
+ * @throws SwarmkeepError `standby-missing`, `custodian-unattested`, and those of `examine`
+ */
+export async function withVouchingDevices<Key extends Parties>(
+  access: Access,
+  key: Key,
+  requirement: AttestationRequirement,
+): Promise<Key> {
+  const examined = await eligible(access, [...key.custodians, ...standbyOf(key)], requirement);
+  expectStandby(key);
+  const named = withDevices(
+    key,
+    (pin) => examined.find(({ target }) => equalBytes(target.pin, pin))?.attestation.device,
+  );
+  expectOwnDevices(named);
+  return named;
+}
+
+/** Returns a key whose custodians and standby custodians have the given device indexes, unless they name one. */
+export function withDevices<Key extends Parties>(key: Key, deviceOf: (pin: Uint8Array) => number | undefined): Key {
+  const named = (target: Target): Target => {
+    const device = target.device ?? deviceOf(target.pin);
+    return device === undefined ? target : { ...target, device };
+  };
+  const mandate = key.mandate && { ...key.mandate, standby: key.mandate.standby.map(named) };
+  return { ...key, custodians: key.custodians.map(named), ...(mandate && { mandate }) };
+}
+
+/**
+ * Checks a resharing of a key that has a requirement, or is given one. A change checks only the machines that it adds:
+ * otherwise a failed machine could block its own removal, or the replacement of a stolen client.
+ * @param wanted a new requirement; null to remove it, undefined to keep it
+ * @throws SwarmkeepError `standby-missing`, `custodian-unattested`, `requirement-damaged`, and those of `examine`
+ */
+export async function expectEligibleRotation(
+  access: Access,
+  { plan, before }: { readonly plan: KeyPlan; readonly before: KeyPlan },
+  wanted: AttestationRequirement | null | undefined,
+): Promise<void> {
+  if (wanted === null) return;
+  const main = await mainPlanOf(access, plan);
+  const reading = readRequirement(access.folder, (main ?? plan).keyId);
+  const stored = await (wanted === undefined ? reading : reading.catch(() => undefined));
+  const requirement = wanted ?? stored;
+  if (requirement === undefined) return;
+  const isFirst = requirement.fleet !== stored?.fleet;
+  if (isFirst) expectStandby(plan);
+  // A subkey follows its main key, whose resharing has checked that key's custodians.
+  const isRefresh = main === undefined && !needsApproval(plan, before);
+  const known = isFirst ? [] : [before, ...(main === undefined ? [] : [main])];
+  const checked = [
+    ...without(plan.custodians, isRefresh ? [] : known.flatMap(({ custodians }) => custodians)),
+    ...without(standbyOf(plan), known.flatMap(standbyOf)),
+  ];
+  if (checked.length === 0) return;
+  for (const { target, attestation } of await eligible(access, checked, requirement)) {
+    if (target.device === undefined) throw withoutDevice(target, attestation.device as number);
+  }
+  expectOwnDevices(plan);
+}
+
+/**
+ * Checks the custodians of a main key before they get shares of a new subkey.
+ * @throws SwarmkeepError `custodian-unattested`, `requirement-damaged`, and those of `examine`
+ */
+export async function expectEligibleCustodians(access: Access, main: KeyPlan): Promise<void> {
+  const requirement = await readRequirement(access.folder, main.keyId);
+  if (requirement !== undefined) await eligible(access, main.custodians, requirement);
+}
+
+/** Returns the plan of a subkey's main key; undefined for a main key, or if the folder lacks that key. */
+export async function mainPlanOf({ folder }: Access, { keyId }: KeyPlan): Promise<KeyPlan | undefined> {
+  if (roleOf(keyId) !== "subkey") return undefined;
+  const plans = (await folder.all()).flatMap(({ record }) => record?.plan ?? []);
+  return plans.find((plan) => slotOf(keyId, plan.keyId) !== undefined);
+}
+
+function without(targets: readonly Target[], known: readonly Target[]): Target[] {
+  return targets.filter(({ pin, device }) => !known.some((one) => equalBytes(one.pin, pin) && one.device === device));
+}
+
+async function eligible(
+  access: Access,
+  targets: readonly Target[],
+  requirement: AttestationRequirement,
+): Promise<readonly Examined[]> {
+  const { custodians, failure } = await examine(access, targets, requirement);
+  if (failure !== undefined) throw failure;
+  const refused = custodians.filter(({ shortfall }) => shortfall !== undefined);
+  if (refused.length === 0) return custodians;
+  const reasons = refused.map((one) => `${one.target.endpoint}: ${reasonAgainst(one)}`);
+  throw new SwarmkeepError(`only attested machines may have shares of this key (${reasons.join("; ")})`, {
+    kind: "refused",
+    code: "custodian-unattested",
+    advice:
+      "Name other custodians, or replace those of an existing key with `swarmkeep keys rotate NAME --without PIN`. A machine vouches by `swarmkeep device run --custodian PIN ...`, whose file custodian.voucher goes to `swarmkeep custodian init --attestation FILE`.",
+    details: { custodians: refused.map(({ target }) => target.endpoint) },
+  });
+}
+
+/** Returns why an examined custodian may not get shares; undefined if it may. */
+export function reasonAgainst({ shortfall, exclusion, silence }: Examined): string | undefined {
+  return shortfall !== undefined && exclusion === undefined ? (silence ?? shortfall) : shortfall;
+}
+
+function expectStandby(key: Parties): void {
+  if (standbyOf(key).length > 0) return;
+  throw new SwarmkeepError("a key for attested machines needs a standby custodian, to replace a machine that fails", {
+    kind: "usage",
+    code: "standby-missing",
+    advice: "Name one with --standby, or ask for fewer custodians than there are attested candidates.",
+  });
+}
+
+/** Refuses a device that vouches for several custodians, since one attested machine could then stand for them all. */
+function expectOwnDevices(key: Parties): void {
+  const all = [...key.custodians, ...standbyOf(key)].filter(({ device }) => device !== undefined);
+  for (const [device, same] of Map.groupBy(all, (target) => target.device)) {
+    if (same.length === 1) continue;
+    const custodians = same.map(({ endpoint }) => endpoint);
+    throw new SwarmkeepError(`device ${device} vouches for several custodians: ${custodians.join(", ")}`, {
+      kind: "refused",
+      code: "custodian-unattested",
+      advice: "Name one custodian on each machine.",
+      details: { custodians },
+    });
+  }
+}
+
+/** Approvers compute the plan from the same words, so this client cannot add the index by itself. */
+function withoutDevice(target: Target, device: number): SwarmkeepError {
+  return new SwarmkeepError(`${target.endpoint} is named without the device that vouches for it`, {
+    kind: "usage",
+    code: "custodian-unattested",
+    advice: `Give it to --custodian or --standby as ${custodianText({ ...target, device })}.`,
+    details: { custodians: [target.endpoint] },
+  });
+}
