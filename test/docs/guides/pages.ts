@@ -45,3 +45,6 @@ export const DISTRICTS = "docs/options/districts.md";
 
 /** This section needs a mesh of an older version, and is followed by test/e2e/upgrade-guide.soak.ts instead. */
 export const ON_STORED_UP = { page: "docs/operate/upgrade.md", section: "The mesh of `up`" } as const;
+
+/** Followed on the mesh of `up` by test/e2e/attested-custody.test.ts. */
+export const WATCHING_A_REPAIR = { page: "docs/options/custody-upkeep.md", section: "Watch a repair" } as const;
