@@ -14,7 +14,7 @@ import {
   runnersUp,
 } from "../core/choice.js";
 import { targetsOf } from "../core/address.js";
-import { REFRESH } from "../core/mandate.js";
+import { REFRESH, type Target } from "../core/mandate.js";
 import { type KeyPlan, defaultThreshold, expectSigners, positionOf, shareCount } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -92,9 +92,14 @@ export async function newKeyFor(
   const { custodians, shares } = settings;
   const { record, pending } = (await access.folder.find(name)) ?? {};
   if (record !== undefined) expectSameCounts(name, record.plan, settings);
-  const named =
+  const { qualified = [], ...named }: Chosen =
     typeof custodians === "number" ? await choose(access, name, custodians, settings, failed) : { custodians };
-  const key = await vouchedFor(access, newKeyOf({ ...settings, ...named }, access.folder.identity.pin), record);
+  const key = await vouchedFor(
+    access,
+    newKeyOf({ ...settings, ...named }, access.folder.identity.pin),
+    record,
+    qualified,
+  );
   if (shares === undefined) return key;
   expectUnweighted(key.custodians);
   if (record !== undefined) {
@@ -107,9 +112,14 @@ export async function newKeyFor(
 }
 
 /** @param existing the key's record if an import is repeated, which gives out no shares */
-async function vouchedFor(access: KeyAccess, key: NewKey, existing: KeyRecord | undefined): Promise<NewKey> {
+async function vouchedFor(
+  access: KeyAccess,
+  key: NewKey,
+  existing: KeyRecord | undefined,
+  qualified: readonly Uint8Array[],
+): Promise<NewKey> {
   if (key.onlyAttested === undefined) return key;
-  if (existing === undefined) return withVouchingDevices(access, key, key.onlyAttested);
+  if (existing === undefined) return withVouchingDevices(access, key, key.onlyAttested, qualified);
   return withDevices(key, (pin) => targetsOf(existing.plan).find((one) => equalBytes(one.pin, pin))?.device);
 }
 
@@ -128,6 +138,9 @@ function expectSameCounts(name: string, plan: KeyPlan, { custodians, shares }: K
 }
 
 type Wanted = Pick<KeySettings, "candidates" | "policies" | "onlyAttested">;
+
+/** `qualified` has the pins that meet the attestation requirement. A second check would let one abort every creation. */
+type Chosen = NamedKeySettings & { readonly qualified?: readonly Uint8Array[] };
 
 export interface Ranking {
   /** Best first. Usable candidates have the verdict `behind`, since none is chosen. */
@@ -161,7 +174,7 @@ async function choose(
   count: number,
   settings: Pick<KeySettings, "kind" | "shares" | "threshold" | "standby" | "refresh"> & Wanted,
   failed: ReadonlyMap<string, string>,
-): Promise<NamedKeySettings> {
+): Promise<Chosen> {
   const { folder } = access;
   const {
     shares = count,
@@ -204,10 +217,19 @@ async function choose(
   const chosen = choice.candidates.filter(({ verdict }) => verdict === "chosen");
   if (chosen.length < count) throw tooFew(choice, chosen.length, count, onlyAttested !== undefined);
   await folder.writeChoice(name, inputs);
-  const byPin = new Map(offers.map((offer) => [bytesToHex(offer.pin), offer]));
-  const textOf = ({ pin }: Judged): string => custodianText(byPin.get(pin) as OfferedCustodian);
-  const standby = onlyAttested === undefined ? runnersUp(choice) : nextBest(choice);
-  return { custodians: chosen.map(textOf), standby: settings.standby ?? standby.map(textOf), refresh };
+  const byPin = new Map(surveyed.examination.custodians.map((one) => [bytesToHex(one.target.pin), one]));
+  const targetOf = ({ pin }: Judged): Target => {
+    const { target, attestation } = byPin.get(pin) as Examined;
+    return onlyAttested === undefined ? target : { ...target, device: attestation.device as number };
+  };
+  const custodians = chosen.map(targetOf);
+  const standby = (onlyAttested === undefined ? runnersUp(choice) : nextBest(choice)).map(targetOf);
+  return {
+    custodians: custodians.map(custodianText),
+    standby: settings.standby ?? standby.map(custodianText),
+    refresh,
+    qualified: [...custodians, ...standby].map(({ pin }) => pin),
+  };
 }
 
 async function onLedger({ folder }: KeyAccess, policies: readonly Uint8Array[]): Promise<readonly OfferedCustodian[]> {
@@ -226,6 +248,9 @@ async function onLedger({ folder }: KeyAccess, policies: readonly Uint8Array[]):
 async function survey(access: KeyAccess, offers: readonly OfferedCustodian[], requirement: Wanted["onlyAttested"]) {
   const examination = await examine(access, offers, requirement);
   if (requirement !== undefined && examination.failure !== undefined) throw examination.failure;
+  // An answer counts as service only here, or the checks of `keys run` would earn trust without a single operation.
+  for (const { target, answer } of examination.custodians)
+    if (answer) access.custodians.trust?.note(target.pin, { kind: "correct", milliseconds: answer.latency });
   const answers = examination.custodians.flatMap(({ target, answer }) => (answer ? { target, ...answer.beacon } : []));
   const reports = new Map(answers.map(({ target, observations }) => [bytesToHex(target.pin), observations]));
   const candidates = examination.custodians.map(candidateOf);
@@ -253,7 +278,7 @@ function candidateOf(examined: Examined<OfferedCustodian>): Candidate {
     version,
     load,
     region: region === "" ? undefined : region,
-    latency,
+    latency: Math.round(latency),
     bandwidth,
     isAttested,
     problem,

@@ -32,7 +32,7 @@ import { versionToFollow, versionsAt } from "./catching-up.js";
 import { mostMissing, pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
-import { expectEligibleRotation, mainPlanOf } from "./eligibility.js";
+import { type RotationCheck, expectEligibleRotation } from "./eligibility.js";
 import { isOutdated, storeSuccessor } from "./following.js";
 import { deleteGivenUp, isGivenUp } from "./given-up.js";
 import type { KeyFolder, StoredKey } from "./key-folder.js";
@@ -169,7 +169,7 @@ export function isSameKey(begun: KeyPlan, plan: KeyPlan): boolean {
   return equalBytes(encodePlan(begun), encodePlan({ ...plan, keyId, nonce }));
 }
 
-export interface Rotation {
+export interface Rotation extends RotationCheck {
   /** Pins of custodians that lose their shares. */
   readonly without: readonly Uint8Array[];
   /** Custodians to add, and existing custodians whose address or number of shares changes. */
@@ -187,8 +187,6 @@ export interface Rotation {
   readonly policy?: Partial<KeyPolicy>;
   /** Fields to change in the mandate, which lets custodians refresh and repair the key on their own. */
   readonly mandate?: Partial<Mandate> | undefined;
-  /** Replaces the key's attestation requirement; null removes it. */
-  readonly onlyAttested?: AttestationRequirement | null | undefined;
 }
 
 /**
@@ -210,13 +208,13 @@ export async function rotateKey(
   const before = await followed(access, name, settled, { ifLost: true });
   const wanted = typeof rotation === "function" ? rotation(before.plan) : rotation;
   const plan = nextPlan(access, before, await withWeights(access, name, before, wanted));
-  await expectEligibleRotation(access, { plan, before: before.plan }, wanted.onlyAttested);
+  await expectEligibleRotation(access, { plan, before: before.plan }, wanted);
   if (needsApproval(plan, before.plan)) {
     const from = await requestChange(access, plan, before);
     onRequested?.(plan);
     if (from !== 0) throw awaitingApproval(from, await mostMissing(access, plan, before.plan));
   }
-  await writeRequirement(access.folder, ((await mainPlanOf(access, plan)) ?? plan).keyId, wanted.onlyAttested);
+  await writeRequirement(access.folder, plan.keyId, wanted.onlyAttested);
   return beyondListed(access, name, await beyondWithheld(access, name, before, carryOut(access, name, plan, before)));
 }
 

@@ -4,6 +4,7 @@
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { isAmong } from "../core/approval.js";
 import type { AttestationRequirement } from "../core/attested.js";
 import type { Target } from "../core/mandate.js";
 import { type KeyPlan, needsApproval } from "../core/plan.js";
@@ -12,6 +13,7 @@ import type { Access } from "./catching-up.js";
 import { type Examined, examine } from "./examination.js";
 import { custodianText } from "./new-key.js";
 import { readRequirement } from "./requirement-files.js";
+import { requirementOf } from "./restoring/labels.js";
 
 interface Parties {
   readonly custodians: readonly Target[];
@@ -23,14 +25,17 @@ const standbyOf = ({ mandate }: Parties): readonly Target[] => mandate?.standby 
 /**
  * Checks all custodians and standby custodians of a new key, and returns the key with the index of the device that
  * vouches for each. Without the index, the others would not notice that device's hold.
+ * @param qualified pins of those that this client has just checked, and named with their devices
  * @throws SwarmkeepError `standby-missing`, `custodian-unattested`, and those of `examine`
  */
 export async function withVouchingDevices<Key extends Parties>(
   access: Access,
   key: Key,
   requirement: AttestationRequirement,
+  qualified: readonly Uint8Array[],
 ): Promise<Key> {
-  const examined = await eligible(access, [...key.custodians, ...standbyOf(key)], requirement);
+  const others = [...key.custodians, ...standbyOf(key)].filter(({ pin }) => !isAmong(qualified, pin));
+  const examined = others.length === 0 ? [] : await eligible(access, others, requirement);
   expectStandby(key);
   const named = withDevices(
     key,
@@ -50,33 +55,43 @@ export function withDevices<Key extends Parties>(key: Key, deviceOf: (pin: Uint8
   return { ...key, custodians: key.custodians.map(named), ...(mandate && { mandate }) };
 }
 
+export interface RotationCheck {
+  /** Replaces the key's attestation requirement; null removes it. */
+  readonly onlyAttested?: AttestationRequirement | null | undefined;
+  /** Whether a subkey is given the custodians of its main key, whose own resharing has just been checked. */
+  readonly followsMain?: boolean;
+}
+
 /**
- * Checks a resharing of a key that has a requirement, or is given one. A change checks only the machines that it adds:
- * otherwise a failed machine could block its own removal, or the replacement of a stolen client.
- * @param wanted a new requirement; null to remove it, undefined to keep it
- * @throws SwarmkeepError `standby-missing`, `custodian-unattested`, `requirement-damaged`, and those of `examine`
+ * Checks a resharing of a key that has a requirement, or is given one. A change checks only the machines that gain
+ * shares or go on standby: otherwise a failed machine could block its own removal, or the replacement of a stolen client.
+ * @throws SwarmkeepError `standby-missing`, `custodian-unattested`, `requirement-of-subkey`, `requirement-damaged`, and
+ *   those of `examine`
  */
 export async function expectEligibleRotation(
   access: Access,
   { plan, before }: { readonly plan: KeyPlan; readonly before: KeyPlan },
-  wanted: AttestationRequirement | null | undefined,
+  { onlyAttested: wanted, followsMain = false }: RotationCheck,
 ): Promise<void> {
+  if (wanted !== undefined && roleOf(plan.keyId) === "subkey") throw ofSubkey();
   if (wanted === null) return;
-  const main = await mainPlanOf(access, plan);
-  const reading = readRequirement(access.folder, (main ?? plan).keyId);
+  const main = await governingPlan(access, before);
+  // Ordinary keys may have many subkeys, and their main key's resharing has asked the custodians already.
+  const reading = followsMain ? readRequirement(access.folder, main.keyId) : requirementOf(access, main);
   const stored = await (wanted === undefined ? reading : reading.catch(() => undefined));
   const requirement = wanted ?? stored;
   if (requirement === undefined) return;
   const isFirst = requirement.fleet !== stored?.fleet;
   if (isFirst) expectStandby(plan);
-  // A subkey follows its main key, whose resharing has checked that key's custodians.
-  const isRefresh = main === undefined && !needsApproval(plan, before);
-  const known = isFirst ? [] : [before, ...(main === undefined ? [] : [main])];
+  const known = isFirst ? [] : followsMain ? [before, main] : [before];
+  const isRefresh = !followsMain && !needsApproval(plan, before);
+  const holders = isRefresh ? [] : known.flatMap(({ custodians }) => custodians);
+  const standby = known.flatMap(standbyOf);
   const checked = [
-    ...without(plan.custodians, isRefresh ? [] : known.flatMap(({ custodians }) => custodians)),
-    ...without(standbyOf(plan), known.flatMap(standbyOf)),
+    ...plan.custodians.filter((one) => !holders.some((other) => isSame(one, other) && one.shares <= other.shares)),
+    ...standbyOf(plan).filter((one) => !standby.some((other) => isSame(one, other))),
   ];
-  if (checked.length === 0) return;
+  if (checked.length === 0 && wanted === undefined) return;
   for (const { target, attestation } of await eligible(access, checked, requirement)) {
     if (target.device === undefined) throw withoutDevice(target, attestation.device as number);
   }
@@ -88,19 +103,27 @@ export async function expectEligibleRotation(
  * @throws SwarmkeepError `custodian-unattested`, `requirement-damaged`, and those of `examine`
  */
 export async function expectEligibleCustodians(access: Access, main: KeyPlan): Promise<void> {
-  const requirement = await readRequirement(access.folder, main.keyId);
+  const requirement = await requirementOf(access, main);
   if (requirement !== undefined) await eligible(access, main.custodians, requirement);
 }
 
-/** Returns the plan of a subkey's main key; undefined for a main key, or if the folder lacks that key. */
-export async function mainPlanOf({ folder }: Access, { keyId }: KeyPlan): Promise<KeyPlan | undefined> {
-  if (roleOf(keyId) !== "subkey") return undefined;
+/** Returns the plan under whose id a key's requirement is stored: that of its main key, if it is a subkey. */
+export async function governingPlan({ folder }: Access, plan: KeyPlan): Promise<KeyPlan> {
+  if (roleOf(plan.keyId) !== "subkey") return plan;
   const plans = (await folder.all()).flatMap(({ record }) => record?.plan ?? []);
-  return plans.find((plan) => slotOf(keyId, plan.keyId) !== undefined);
+  return plans.find(({ keyId }) => slotOf(plan.keyId, keyId) !== undefined) ?? plan;
 }
 
-function without(targets: readonly Target[], known: readonly Target[]): Target[] {
-  return targets.filter(({ pin, device }) => !known.some((one) => equalBytes(one.pin, pin) && one.device === device));
+function isSame(one: Target, other: Target): boolean {
+  return equalBytes(one.pin, other.pin) && one.device === other.device;
+}
+
+function ofSubkey(): SwarmkeepError {
+  return new SwarmkeepError("a version of a transit key has no attestation requirement of its own", {
+    kind: "usage",
+    code: "requirement-of-subkey",
+    advice: "Give --only-attested to the rotation of the main key, whose name has no @.",
+  });
 }
 
 async function eligible(

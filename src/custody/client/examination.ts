@@ -60,14 +60,13 @@ export async function examine<T extends Target>(
       machines = await readMachines(ledger, showing, requirement);
       if (requirement !== undefined) await expectCurrentPolicy(ledger, requirement);
     }).catch((error: unknown) => {
-      if (!(error instanceof SwarmkeepError)) throw error;
-      failure = error;
+      failure = error instanceof SwarmkeepError ? error : callFailure(error);
     });
   }
   return { custodians: probed.map((one, i) => ({ ...one, ...(machines[i] as Machine) })), failure };
 }
 
-/** Records the latency and bandwidth in the reputation store. */
+/** Records the bandwidth in the reputation store. */
 async function probe<T extends Target>(client: CustodianClient, target: T): Promise<Probed<T>> {
   const { pin, endpoint } = target;
   // Each beacon must have a higher number than the previous one, which prevents replays.
@@ -90,13 +89,26 @@ async function probe<T extends Target>(client: CustodianClient, target: T): Prom
     const { milliseconds: latency } = await timed(0);
     const transfer = Math.max(1, (await timed(SAMPLE_BYTES)).milliseconds - latency);
     const bandwidth = Math.round((1_000 * SAMPLE_BYTES) / transfer);
-    client.trust?.note(pin, { kind: "correct", milliseconds: latency });
     client.trust?.noteBandwidth(pin, bandwidth);
-    return { target, answer: { beacon, isCustomer, latency: Math.round(latency), bandwidth } };
+    return { target, answer: { beacon, isCustomer, latency, bandwidth } };
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     return { target, silence: error.message };
   }
+}
+
+/** Converts the error of a contract call that a node has refused. @throws any other error */
+function callFailure(error: unknown): SwarmkeepError {
+  if (!(error instanceof Error) || !("shortMessage" in error)) throw error;
+  return new SwarmkeepError(
+    `the ledger did not return the state of the custodians' machines: ${String(error.shortMessage)}`,
+    {
+      kind: "network",
+      code: "attestation-unchecked",
+      advice: "Try again, and check the nodes in the client's mesh file if this lasts.",
+      cause: error,
+    },
+  );
 }
 
 function noMesh(): SwarmkeepError {

@@ -5,11 +5,13 @@ import { type AttestationRequirement, requirementText } from "../core/attested.j
 import type { KeyPlan } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import type { Standing } from "../core/selection.js";
+import { slotOf } from "../core/subkeys.js";
 import { type KeyAccess, currentRecord, isCustomerOf } from "./custody-keys.js";
-import { mainPlanOf, reasonAgainst } from "./eligibility.js";
+import { governingPlan, reasonAgainst } from "./eligibility.js";
 import { type Examined, examine } from "./examination.js";
 import { custodianText } from "./new-key.js";
 import { readRequirement } from "./requirement-files.js";
+import { requirementOf } from "./restoring/labels.js";
 
 export interface KeyStanding {
   readonly requirement: AttestationRequirement | undefined;
@@ -21,12 +23,16 @@ export interface KeyStanding {
 
 /** @throws SwarmkeepError `requirement-damaged` */
 export async function keyStanding(access: KeyAccess, name: string, { plan }: KeyRecord): Promise<KeyStanding> {
-  const requirement = await readRequirement(access.folder, ((await mainPlanOf(access, plan)) ?? plan).keyId);
+  const requirement = await requirementOf(access, await governingPlan(access, plan));
   const { custodians, failure } = await examine(access, targetsOf(plan), requirement);
   const standings = await access.custodians.trust?.standings(custodians.map(({ target }) => target.pin));
   return {
     requirement,
-    custodians: custodians.map((one, i) => ({ ...one, ...standings?.[i] })),
+    custodians: custodians.map((one, i) => ({
+      ...one,
+      ...standings?.[i],
+      latency: standings?.[i]?.latency ?? one.answer?.latency,
+    })),
     warnings: [
       ...(failure === undefined ? [] : [failure]),
       ...custodians.flatMap((one, i) => ineligible(name, one, i >= plan.custodians.length)),
@@ -40,18 +46,27 @@ export async function attestationWarnings(access: KeyAccess): Promise<{ key: str
   const found: { key: string; warning: SwarmkeepError }[] = [];
   // A transit server may have thousands of keys at the same custodians, of which the first stands for all.
   const examined = new Set<string>();
-  for (const { name: key, record } of await access.folder.all()) {
-    if (record === undefined || !isCustomerOf(access, record)) continue;
+  const own = (await access.folder.all()).flatMap(({ name, record }) =>
+    record !== undefined && isCustomerOf(access, record) ? { name, plan: record.plan } : [],
+  );
+  for (const main of own) {
     try {
-      const requirement = await readRequirement(access.folder, record.plan.keyId);
-      const terms = requirement && [requirementText(requirement), ...targetsOf(record.plan).map(custodianText)].join();
-      if (terms === undefined || examined.has(terms)) continue;
-      examined.add(terms);
-      const { warnings } = await keyStanding(access, key, await currentRecord(access.folder, key));
-      found.push(...warnings.map((warning) => ({ key, warning })));
+      const requirement = await readRequirement(access.folder, main.plan.keyId);
+      if (requirement === undefined) continue;
+      // Custodians repair each subkey separately.
+      const subkeys = own.filter(
+        ({ name, plan }) => name.startsWith(`${main.name}@`) && slotOf(plan.keyId, main.plan.keyId),
+      );
+      for (const { name: key, plan } of [main, ...subkeys]) {
+        const terms = [requirementText(requirement), ...targetsOf(plan).map(custodianText)].join();
+        if (examined.has(terms)) continue;
+        examined.add(terms);
+        const { warnings } = await keyStanding(access, key, await currentRecord(access.folder, key));
+        found.push(...warnings.map((warning) => ({ key, warning })));
+      }
     } catch (warning) {
       if (!(warning instanceof SwarmkeepError)) throw warning;
-      found.push({ key, warning });
+      found.push({ key: main.name, warning });
     }
   }
   return found;

@@ -49,7 +49,13 @@ export async function attestedWorld() {
   const { provider, networkHelpers } = mesh.on;
   await mesh.fleets.connect(mesh.registrar).registerFleet(1, SCOPES, POLICY, word(8), OTHER_FLEETS_DEVICE, 10);
   for (const fleet of [1, 2]) await log.connect(mesh.registrar).changePolicy(fleet, APPRAISAL);
-  const served = await serve(provider);
+  let refusesCalls = false;
+  const served = await serve({
+    request: (call) =>
+      refusesCalls && JSON.stringify(call.params ?? []).includes(log.interface.getFunction("isHeld").selector)
+        ? Promise.reject(new Error("header not found"))
+        : provider.request(call),
+  });
   const file: MeshFile = {
     ...TEST_MESH,
     meshId: getBytes(mesh.meshId),
@@ -118,6 +124,11 @@ export async function attestedWorld() {
     show,
     target,
     named: (i: number, device?: number): string => custodianText(target(i, device)),
+    /** Has the node refuse the calls for holds, until the result is called. */
+    refuseCalls(): () => void {
+      refusesCalls = true;
+      return () => (refusesCalls = false);
+    },
     setPolicy: (policy: string) => log.connect(mesh.registrar).changePolicy(1, policy),
     /** Holds the device of custodian i for its attestation, on the ledger and at the custodians. */
     async hold(i: number): Promise<void> {

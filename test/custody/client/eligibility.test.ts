@@ -9,11 +9,13 @@ import { getBytes, sha256 } from "ethers";
 
 import type { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { judgeCandidates } from "../../../src/custody/client/choosing.js";
-import { type KeyAccess, type Rotation, storedRecord } from "../../../src/custody/client/custody-keys.js";
-import { attestationWarnings } from "../../../src/custody/client/key-standing.js";
+import { type KeyAccess, type Rotation, followed, storedRecord } from "../../../src/custody/client/custody-keys.js";
+import { attestationWarnings, keyStanding } from "../../../src/custody/client/key-standing.js";
 import { CustodyKeys } from "../../../src/custody/client/library.js";
 import type { KeySettings } from "../../../src/custody/client/new-key.js";
 import { readRequirement } from "../../../src/custody/client/requirement-files.js";
+import { labelOf } from "../../../src/custody/client/restoring/labels.js";
+import type { Custodian } from "../../../src/custody/node/custodian.js";
 import { addVersion } from "../../../src/custody/client/whole-key/adding.js";
 import { WholeKey } from "../../../src/custody/client/whole-key/whole-key.js";
 import { targetsOf } from "../../../src/custody/core/address.js";
@@ -284,6 +286,64 @@ describe("keys for attested machines", () => {
     await expectRefusal(keysOf(restored).rotate(name, { custodians }), "custodian-unattested", "no machine vouches");
   });
 
+  it("regains a requirement that is newer than its backup, although a custodian replays an older label", async () => {
+    const [custodians, standby] = [[0, 1, 2].map((i) => world.named(i, 10 + i)), [world.named(3, 13)]];
+    const { keyId } = (await create({ custodians, standby, onlyAttested: undefined })).plan;
+    const asked = { keyId, labelled: 0, sealed: null };
+    const older = await world.owner.custodians.exchangeLabel(world.target(0), asked);
+    const backup = join(await scratchFolder(), "backup");
+    await cp(world.owner.folder.path, backup, { recursive: true });
+    await rotate({ onlyAttested: REQUIREMENT });
+    const { holdings } = world.server(0).custodian as Custodian;
+    const honest = holdings.label;
+    holdings.label = async () => older;
+    await world.show(1, undefined);
+    const refused = rotate({}, world.withMesh(world.owner, {}, backup)).finally(() => (holdings.label = honest));
+    await expectRefusal(refused, "custodian-unattested", world.server(1).endpoint);
+  });
+
+  it("keeps the requirement in the labels that a restored client stores after a repair", async () => {
+    const [custodians, standby] = [[0, 1, 2].map((i) => world.named(i, 10 + i)), [world.named(3, 13)]];
+    await create({ custodians, standby, onlyAttested: undefined });
+    const backup = join(await scratchFolder(), "backup");
+    await cp(world.owner.folder.path, backup, { recursive: true });
+    await rotate({ onlyAttested: REQUIREMENT });
+    await world.hold(1);
+    await world.server(0).caretaker?.look();
+    const restored = world.withMesh(world.owner, {}, backup);
+    await followed(restored, name, await storedRecord(restored.folder, name), { ifLost: true });
+    await keysOf(restored).names();
+    expect((await labelOf(restored, await storedRecord(restored.folder, name)))?.requirement).to.deep.equal(
+      REQUIREMENT,
+    );
+  });
+
+  it("raises the number of shares of no held custodian in an attested key", async () => {
+    await create({ custodians: [0, 1, 2, 4].map((i) => world.named(i)), threshold: 3 });
+    await world.hold(0);
+    const custodians = [{ ...world.target(0, 10), shares: 2 }];
+    await expectRefusal(rotate({ custodians }), "custodian-unattested", world.server(0).endpoint);
+  });
+
+  it("stores no requirement with a change unless it names the fleet's current policy", async () => {
+    await create();
+    const change = { policy: { dailyLimit: 5 }, onlyAttested: NEXT_REQUIREMENT };
+    await expectRefusal(rotate(change), "policy-changed", "the appraisal policy of fleet 1");
+  });
+
+  it("shows the custodians of an attested key, and gives out no share, while the ledger refuses calls", async () => {
+    const record = await create();
+    const restore = world.refuseCalls();
+    try {
+      const { custodians, warnings: found } = await keyStanding(world.owner, name, record);
+      expect(custodians.map(({ attestation }) => attestation.state)).to.deep.equal(Array(4).fill("unchecked"));
+      expect(found.map(({ code }) => code)).to.deep.equal(["attestation-unchecked"]);
+      expect(await codeOf(rotate())).to.equal("attestation-unchecked");
+    } finally {
+      restore();
+    }
+  });
+
   it("refuses to rotate a key whose stored requirement is damaged, until the customer names it again", async () => {
     const { plan } = await create();
     await writeFile(join(world.owner.folder.path, "attested", bytesToHex(plan.keyId)), "1:0x12");
@@ -292,9 +352,13 @@ describe("keys for attested machines", () => {
     expect(await requirementAt(world.owner)).to.deep.equal(REQUIREMENT);
   });
 
-  it("adds no version to an attested transit key while one of its machines is held", async () => {
+  it("neither adds nor refreshes a version of an attested transit key while one of its machines is held", async () => {
     await create();
+    await addVersion(world.owner, name);
     await world.hold(2);
+    const version = new WholeKey(world.owner, `${name}@2`);
+    await expectRefusal(version.rotate({ without: [] }), "custodian-unattested", world.server(2).endpoint);
+    await expectRefusal(version.rotate({ without: [], onlyAttested: null }), "requirement-of-subkey", "main key");
     await expectRefusal(addVersion(world.owner, name), "custodian-unattested", world.server(2).endpoint);
   });
 
@@ -312,6 +376,7 @@ describe("keys for attested machines", () => {
 
   it("takes the requirement of attested machines from a recovery file that is added to another client", async () => {
     await create();
+    await keysOf(world.heir).add(name, await keysOf(world.owner).export(name));
     await keysOf(world.heir).add(name, await readFile(recoveryFile(world.owner, name)));
     expect(await requirementAt(world.heir)).to.deep.equal(REQUIREMENT);
   });

@@ -17,9 +17,9 @@ import { type KeyAccess, isCustomerOf } from "../custody-keys.js";
 import { releaseName } from "../deleted-keys.js";
 import { addRecord, exportedRecord } from "../exported-keys.js";
 import { isRecoveryContent, readRecoveryFile } from "../recovery-files.js";
-import { adoptRequirement } from "../requirement-files.js";
+import { writeRequirement } from "../requirement-files.js";
 import { findSubkeys } from "../whole-key/finding.js";
-import { labelOf } from "./labels.js";
+import { labelOf, requirementOf } from "./labels.js";
 import { learnKeys } from "./learning.js";
 import { confirmedRecord, isGone, surveyKeys } from "./survey.js";
 import { Locator } from "../locator.js";
@@ -127,14 +127,16 @@ export async function keyOfFile({ custodians }: KeyAccess, content: Uint8Array, 
  * @throws SwarmkeepError from `addRecord`
  */
 export async function addKey(access: KeyAccess, name: string, { record, requirement }: AddedKey): Promise<KeyRecord> {
-  const label = await labelOf(access, record);
+  const created = (await labelOf(access, record))?.created;
   const isProven = await isAheadOfLedger(access, record);
   await access.folder.alone(async () => {
     await releaseName(access, name);
-    // A key that the folder has keeps its state, which may be that its requirement was removed.
-    if ((await access.folder.find(name)) === undefined)
-      await adoptRequirement(access.folder, record.plan.keyId, (label ?? { requirement }).requirement);
-    await addRecord(access, name, record, { created: label?.created, isProven });
+    // The customer may have removed the requirement of a key that its folder has. Otherwise labels are newer than files.
+    if (!isCustomerOf(access, record) || (await access.folder.find(name)) === undefined) {
+      const known = await requirementOf(access, record.plan);
+      if (known === undefined) await writeRequirement(access.folder, record.plan.keyId, requirement);
+    }
+    await addRecord(access, name, record, { created, isProven });
   });
   if (isCustomerOf(access, record)) await findSubkeys(access, name, record);
   return record;

@@ -13,6 +13,7 @@ import { TAG } from "../../../base/statements/tags.js";
 import type { AttestationRequirement } from "../../core/attested.js";
 import { LABEL_BYTES } from "../../core/holdings.js";
 import type { Target } from "../../core/mandate.js";
+import type { KeyPlan } from "../../core/plan.js";
 import { type KeyRecord, decodeRecord, encodeRecord } from "../../core/record.js";
 import { mainKeyId } from "../../core/subkeys.js";
 import type { Access } from "../catching-up.js";
@@ -113,6 +114,22 @@ export async function labelOf(access: Access, { plan }: KeyRecord): Promise<Labe
   const valid = async (target: Target): Promise<Label> =>
     (await fetchLabel(access, target, plan.keyId)) ?? Promise.reject(new Error("no label"));
   return Promise.any(plan.custodians.map(valid)).catch(() => undefined);
+}
+
+/**
+ * Returns a key's attestation requirement. If the folder has none, it may be a backup from before the requirement, so
+ * this adopts that of the newest label. A single custodian can send an older label, but not a newer one.
+ * @throws SwarmkeepError `requirement-damaged`
+ */
+export async function requirementOf(access: Access, plan: KeyPlan): Promise<AttestationRequirement | undefined> {
+  const stored = await readRequirement(access.folder, plan.keyId);
+  if (stored !== undefined || !equalBytes(plan.customer, access.custodians.user)) return stored;
+  const labels = await Promise.all(plan.custodians.map((target) => fetchLabel(access, target, plan.keyId)));
+  const [newest] = labels
+    .filter((label) => label !== undefined)
+    .toSorted((a, b) => b.record.plan.version - a.record.plan.version);
+  await adoptRequirement(access.folder, plan.keyId, newest?.requirement);
+  return newest?.requirement;
 }
 
 /** Writes a key that was found at its custodians. The caller must hold the folder's lock. */

@@ -19,7 +19,7 @@ import type { KeyFolder, Turn } from "../key-folder.js";
 import { findSubkeys } from "../whole-key/finding.js";
 import { expectNotInferred } from "../whole-key/inferred.js";
 import { type FoundKey, adoptAll, foundKeys } from "./adopting.js";
-import { type Label, isIdForName, storeLabel } from "./labels.js";
+import { type Label, isIdForName, requirementOf, storeLabel } from "./labels.js";
 import { type Report, type Survey, claimedRecords, idOf, isGone, surveyKeys } from "./survey.js";
 
 export interface Learning {
@@ -87,6 +87,10 @@ export async function learnNames(
       for (const name of namesOf(main)) failures.set(name, error);
     }
   });
+  await inParallel(withOutdatedLabels(survey), KEYS_AT_ONCE, ({ plan }) =>
+    // A restored folder must not replace the only labels that have a key's requirement.
+    requirementOf(access, plan).catch(() => undefined),
+  );
   await Promise.allSettled(survey.reports.map((report) => supplyLabels(access, survey, report)));
   await inParallel(names, KEYS_AT_ONCE, (name) =>
     expectNotMissing(access, survey, found, name).catch((error: unknown) => void failures.set(name, error)),
@@ -188,6 +192,14 @@ function withUnknownSubkeys(survey: Survey, keys: readonly Pick<Label, "name" | 
     reports.filter(({ target, problem }) => !problem && positionOf(plan, target.pin) !== undefined).length <
       plan.threshold || unknown.some((id) => slotOf(id, plan.keyId) !== undefined);
   return mains.filter(({ record }) => areMany || mayHaveMore(record)).map(({ name }) => name);
+}
+
+/** Returns the main keys for which a custodian has the label of an earlier version. */
+function withOutdatedLabels({ known, reports }: Survey): KeyRecord[] {
+  return [...known].flatMap(([id, { record }]) => {
+    const isOutdated = ({ held }: Report): boolean => (held.get(id) || Infinity) < record.plan.version;
+    return roleOf(record.plan.keyId) !== "subkey" && reports.some(isOutdated) ? record : [];
+  });
 }
 
 /** Uploads the labels that a custodian lacks because it was unreachable, on standby, or running an older version. */

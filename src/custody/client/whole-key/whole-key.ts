@@ -78,7 +78,8 @@ export class WholeKey {
         await noteInferred(folder, subkey.record);
         isHandover = true;
       }
-      const rotate = (wanted: Rotation) => folder.alone(() => rotateKey(access, subkey.name, wanted));
+      const rotate = (wanted: Rotation) =>
+        folder.alone(() => rotateKey(access, subkey.name, { ...wanted, followsMain: true }));
       await rotate(rotationTowards(main.plan, subkey)).catch(async (error: unknown) => {
         const isAsked = given.customer === undefined ? !isRefresh(given) : !isOwn;
         if (isAsked || !isOwn || !hasCode(error, "custody-approval")) throw error;
