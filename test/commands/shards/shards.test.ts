@@ -80,7 +80,7 @@ describe("swarmkeep shards", () => {
   it("reports missing settings before it contacts a ledger", async () => {
     const data = ["--data", file("nowhere")];
     expectSentence(await swarmkeepInProcess(["shards", "generate", "--fleet", "1", ...data]), "usage", "no-registrar");
-    expectSentence(await swarmkeepInProcess(["shards", "generate", "--fleet", "x", ...data]), "usage", "bad-number");
+    expectSentence(await swarmkeepInProcess(["shards", "generate", "--fleet", "x", ...data]), "usage", "unknown-fleet");
     const scheme = ["--scheme", "xor"];
     expectSentence(
       await swarmkeepInProcess(["shards", "generate", "--fleet", "1", ...scheme, ...data]),

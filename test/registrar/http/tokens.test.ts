@@ -55,7 +55,7 @@ describe("tokens of the registrar's API", () => {
       ["create x --allow show", "bad-rights"],
       ["create x --fleet 1 --allow everything", "bad-rights"],
       ["create x --fleet 1 --allow show register", "bad-rights"],
-      ["create x --fleet one --allow show", "bad-number"],
+      ["create x --fleet one --allow show", "unknown-fleet"],
       ["revoke x", "no-such-token"],
     ] as const) {
       expectSentence(await tried(`fleet token ${words}`), "usage", code);
