@@ -29,7 +29,7 @@ export function programControl(
   const relations =
     name === "swarmkeep"
       ? { Suggests: "swarmkeep-engines", Conflicts: "swarmkeep-agent", Replaces: "swarmkeep-agent" }
-      : { Conflicts: "swarmkeep", Replaces: "swarmkeep" };
+      : { Suggests: "tpm2-tools", Conflicts: "swarmkeep", Replaces: "swarmkeep" };
   const scripts = programScripts(name);
   return { name, architecture, description, scripts, depends: DEPENDS, relations };
 }
