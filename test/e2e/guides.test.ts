@@ -1,10 +1,13 @@
 /** Scenario: four organisations found a mesh, use it and recover from losses, with the commands of the guides. */
-import { cp, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, readFile, rm, stat, writeFile } from "node:fs/promises";
 
 import { expect } from "chai";
 
+import { missingForTpm } from "../../src/demo/software-tpm.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
+import { followAttestation } from "../docs/guides/attestation.js";
 import type { ByHand } from "../docs/guides/follow.js";
+import { followMoreParts } from "../docs/guides/more-parts.js";
 import { ON_FOUNDED_MESH } from "../docs/guides/pages.js";
 import { type Participant, type Participants, accountOf, openParticipants } from "../docs/guides/participants.js";
 import type { Typed } from "../docs/guides/terminal.js";
@@ -56,6 +59,11 @@ function byHand({
         expect((await founder.terminal.type("wait $!")).code, "exit code of mesh found").to.equal(0);
       },
     },
+    "docs/devices/manage-a-fleet.md": {
+      // The founding ends a moment before that, which is shorter than a reader takes to type.
+      "fleet add": () =>
+        eventually("the committee has signed its list", () => stat(first.file("validator", "committee-list.cbor"))),
+    },
     "docs/devices/build-a-device.md": {
       "device join": () => device.receive(registrar.workFile("token")),
     },
@@ -97,7 +105,7 @@ describe("the guides", function () {
   });
 
   // One test, since each page needs the mesh as the previous one has left it.
-  it("give the results that they promise", async () => {
+  it("give the results that they promise", async function () {
     const work = byHand(participants);
     const { founder, registrar, device } = participants;
     const readers: Record<string, Participant> = {
@@ -109,5 +117,10 @@ describe("the guides", function () {
       "the approved share is repaired",
       async () => /the share was repaired/.exec(restored?.output() ?? "")?.[0],
     );
+    if ((await missingForTpm()) !== undefined) this.skip();
+    // The attestation log's next batch is posted while the other page is followed.
+    const followLog = await followAttestation(participants);
+    await followMoreParts(participants);
+    await followLog();
   });
 });

@@ -10,6 +10,8 @@ export interface Readers {
   readonly own: Terminal;
   readonly registrar?: Terminal;
   readonly validators?: readonly Terminal[];
+  /** A device that has joined, and one that has not. */
+  readonly devices?: readonly [joined: Terminal, fresh: Terminal];
   /** Texts of the page that differ on this machine, such as ports. */
   readonly replaced?: Readonly<Record<string, string>>;
 }
@@ -47,7 +49,10 @@ export async function follow(
   return previous;
 }
 
-function terminalsFor({ place, runsOn }: Step, { own, registrar, validators = [] }: Readers): readonly Terminal[] {
+function terminalsFor(
+  { place, runsOn }: Step,
+  { own, registrar, validators = [], devices }: Readers,
+): readonly Terminal[] {
   const terminals = {
     "own machine": [own],
     registrar: registrar === undefined ? [] : [registrar],
@@ -57,6 +62,8 @@ function terminalsFor({ place, runsOn }: Step, { own, registrar, validators = []
     "one site": validators.slice(0, 1),
     "restored site": validators.slice(-1),
     "each other site": validators.slice(0, -1),
+    "one device": devices?.slice(0, 1) ?? [],
+    "new device": devices?.slice(1) ?? [],
   }[runsOn];
   if (terminals.length === 0) throw new Error(`${place}: this page is followed without a terminal for "${runsOn}"`);
   return terminals;

@@ -8,8 +8,10 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { type ByHand, follow } from "./follow.js";
 import {
   AFTER_A_THEFT,
+  ATTESTATION,
   DISTRICTS,
   IN_PRODUCTION,
+  MORE_PARTS,
   MOVING_IN,
   ON_FOUNDED_MESH,
   ON_ONE_MACHINE,
@@ -24,6 +26,8 @@ const PAGES = [
   TUTORIAL,
   ...ON_ONE_MACHINE,
   ...ON_FOUNDED_MESH,
+  ATTESTATION,
+  MORE_PARTS,
   MOVING_IN,
   PROFILES,
   SMALL_DEVICES,

@@ -18,6 +18,11 @@ export const ON_FOUNDED_MESH = [
   "docs/operate/recover.md",
 ] as const;
 
+/** Followed after those pages on their mesh, with an emulated TPM. */
+export const ATTESTATION = "docs/options/attestation.md";
+/** Followed likewise, with stand-ins for the units of "Go to production". */
+export const MORE_PARTS = "docs/begin/more-parts.md";
+
 /** Steps of those pages that need the packages, or a ledger of the mesh's own with epochs. */
 export const ONLY_IN_PRODUCTION = {
   command: /^(apt|install|systemctl|journalctl) | chain status | mesh handover --statement /,

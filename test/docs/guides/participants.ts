@@ -13,14 +13,14 @@ import { CHAIN } from "../../e2e/harness.js";
 import { forgetPid, watchPid } from "../../e2e/processes.js";
 import { MAIN } from "../../cli/command-line.js";
 import { finalisePromptly } from "../../e2e/prompt-finality.js";
-import { type ByHand, follow } from "./follow.js";
+import { type ByHand, type Readers, follow } from "./follow.js";
 import { ONLY_IN_PRODUCTION, ON_STORED_UP } from "./pages.js";
 import { stepsOf } from "./steps.js";
 import { Terminal } from "./terminal.js";
 
 /** Each command would spend a second on the passphrase. The tests of these commands cover the real cost. */
 const FAST = Object.fromEntries(
-  ["mesh init", "validator init", "fleet init"].map((words) => [words, `${words} --fast-keystore`]),
+  ["mesh init", "validator init", "fleet init", "keys init"].map((words) => [words, `${words} --fast-keystore`]),
 );
 
 /** Takes the place of deploy/systemd/swarmkeep-as, with the folders of a home and without other users. */
@@ -47,6 +47,10 @@ export interface Participants {
   readonly registrar: Participant;
   readonly device: Participant;
   readonly validators: readonly (Participant & { readonly endpoint: string })[];
+  /** The terminals and replacements for a page that is followed after those of `ON_FOUNDED_MESH`. */
+  readonly readers: Required<Pick<Readers, "registrar" | "validators" | "replaced">>;
+  /** Opens a further machine. */
+  add(variables?: Record<string, string>): Promise<Participant>;
   fund(account: string): Promise<void>;
   /** @param reader runs the steps that name no machine */
   follow(page: string, reader: Participant, byHand?: ByHand): Promise<unknown>;
@@ -56,6 +60,19 @@ export interface Participants {
 export async function accountOf(participant: Participant, role: string): Promise<string> {
   const { address } = JSON.parse(await readFile(participant.file(role, "account.json"), "utf8")) as { address: string };
   return `0x${address.replace(/^0x/, "")}`;
+}
+
+/** Runs a command that a page asks for in prose, and returns its output. @throws Error if it fails */
+export async function printedBy({ terminal }: Participant, command: string): Promise<string> {
+  const { code, output } = await terminal.type(command);
+  if (code !== 0) throw new Error(`${command} exited with ${code}:\n${output()}`);
+  return output();
+}
+
+/** Copies a device's row of the tokens from `fleet add` to a file of its own. */
+export async function deliverToken(tokens: string, serial: string, path: string): Promise<void> {
+  const rows = (await readFile(tokens, "utf8")).split("\n");
+  await writeFile(path, `${rows.find((row) => row.includes(serial))}\n`);
 }
 
 /** Returns a search path in which `swarmkeep` is the built program. */
@@ -75,9 +92,11 @@ export async function openParticipants(): Promise<Participants> {
   watchPid(node.pid);
   const stopFinalising = await finalisePromptly(node);
 
-  async function participant(variables: Record<string, string>): Promise<Participant> {
+  const terminals: Terminal[] = [];
+  async function participant(variables: Record<string, string> = {}): Promise<Participant> {
     const [HOME, work] = [await scratchFolder(), await scratchFolder()];
     const terminal = new Terminal(work, { HOME, PATH, SWARMKEEP_PASSPHRASE: randomUUID(), ...variables });
+    terminals.push(terminal);
     return {
       terminal,
       file: (...names) => join(HOME, ".swarmkeep", ...names),
@@ -96,7 +115,7 @@ export async function openParticipants(): Promise<Participants> {
       };
     }),
   );
-  const [registrar, device] = [await participant({}), await participant({})];
+  const [registrar, device] = [await participant(), await participant()];
   const readers = {
     registrar: registrar.terminal,
     validators: validators.map(({ terminal }) => terminal),
@@ -108,6 +127,9 @@ export async function openParticipants(): Promise<Participants> {
     validators,
     registrar,
     device,
+    // The guide to governing has renewed the grant, so a new fleet has to select one of two.
+    readers: { ...readers, replaced: { ...readers.replaced, " --inventory ": " --grant 2 --inventory " } },
+    add: participant,
     async fund(account) {
       const endpoint = new Endpoint({ url: node.url, chainId: LOCAL_CHAIN_ID });
       await fundFromNode(endpoint, [account], 100n * 10n ** 18n).finally(() => endpoint.close());
@@ -122,11 +144,7 @@ export async function openParticipants(): Promise<Participants> {
       return follow(steps, { ...readers, own: reader.terminal }, byHand);
     },
     async close() {
-      await Promise.all(
-        [founder, registrar, device, ...validators].map(({ terminal }) =>
-          terminal.stopJobs().finally(() => terminal.close()),
-        ),
-      );
+      await Promise.all(terminals.map((terminal) => terminal.stopJobs().finally(() => terminal.close())));
       stopFinalising();
       await node.stop();
       forgetPid(node.pid);

@@ -12,6 +12,8 @@ const MACHINES = [
   "one site",
   "restored site",
   "registrar",
+  "one device",
+  "new device",
 ] as const;
 
 export interface Step {
