@@ -5,13 +5,14 @@ import { join } from "node:path";
 import type { Command, Option } from "commander";
 import { expect } from "chai";
 
-import { onboard } from "../../src/api/registrar.js";
+import { onboard, showProfile } from "../../src/api/registrar.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { writeMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { commandsFrom, optionsOf, wordsOf } from "../../src/cli/help/help.js";
 import { wholeProgram } from "../../src/cli/program.js";
 import { masterCode } from "../../src/shards/core/master-approval.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
+import { errorOf } from "../errors.js";
 import { openWorld } from "../registrar/replacement/world.js";
 import { withoutDiskSynchronisation } from "../savings.js";
 import { type Outcome, PASSPHRASE } from "./command-line.js";
@@ -111,7 +112,7 @@ describe("a fleet's name on the command line", () => {
     const others: string[] = [];
     for (const line of lines) {
       const { code, stderr } = await run(line);
-      if (code !== 2 || !stderr.includes('no fleet named "metres", only meters, lamps, 1 (unknown-fleet)'))
+      if (code !== 2 || !stderr.includes('no fleet named "metres", only 1, lamps, meters (unknown-fleet)'))
         others.push(`${line.join(" ")}: ${stderr}`);
     }
     expect(others).to.deep.equal([]);
@@ -169,6 +170,11 @@ describe("a fleet's name on the command line", () => {
     expect(approved(outcome)).to.deep.equal([1]);
     expect(outcome.stderr).to.contain("ambiguous-fleet").and.contain(`also the name of fleet ${fleets[1]}`);
     expect(await approval("01")).to.include({ code: 0, stderr: "" });
+  });
+
+  it("lists only the fleets within a library call's limit", async () => {
+    const error = await errorOf(showProfile(world.session, { fleet: "lamps", withinFleets: [fleets.meters] }));
+    expect(error.message).to.equal('this registrar has no fleet named "lamps", only meters');
   });
 
   it("refuses a text that is neither a number nor a name", async () => {

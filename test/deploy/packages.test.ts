@@ -9,6 +9,7 @@ import { NODE, PKCS11, unpack } from "../../scripts/tooling/packages/downloads.j
 import { ENGINES, type Engine, modulesOf } from "../../scripts/tooling/packages/engines.js";
 import { readSource } from "../../scripts/tooling/packages/files.js";
 import { dependenciesOf } from "../../scripts/tooling/packages/libraries.js";
+import { programControl } from "../../scripts/tooling/packages/program.js";
 import { engineScripts, filled, programScripts, systemdFiles } from "../../scripts/tooling/packages/services.js";
 import { PKCS11_PACKAGE } from "../../src/base/runtime/pkcs11.js";
 import { isSupportedNode } from "../../src/cli/node-versions.js";
@@ -30,6 +31,10 @@ describe("the Debian packages", () => {
     const units = readdirSync("deploy/systemd").filter((name) => /\.(service|timer|path)$/.test(name));
     expect(paths.map((path) => basename(path))).to.include.members(units);
     expect(paths).to.include("usr/lib/systemd/user/swarmkeep-keys-agent.service");
+  });
+
+  it("suggest tpm2-tools for the agent, which attests with them", () => {
+    expect(programControl("swarmkeep-agent", "arm64", []).relations).to.include({ Suggests: "tpm2-tools" });
   });
 
   it("give the agent only the units, the user and the folders of a device", () => {

@@ -8,7 +8,7 @@ import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { MAXIMUM_CODE_LIFETIME } from "../../ca/core/enrolment-codes.js";
 import { keyFileText } from "../../fleet/public-keys.js";
-import { nameOfFleet } from "../../registrar/onboarding/named-fleet.js";
+import { nameOfFleet } from "../../registrar/fleet-names.js";
 import { onboard } from "../../registrar/operations/onboard.js";
 import type { ReplaceRequest, ReplaceResult } from "../../registrar/operations/replace-types.js";
 import { replace } from "../../registrar/operations/replace.js";

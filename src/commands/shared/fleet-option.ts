@@ -11,7 +11,7 @@ import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { quotedText } from "../../base/statements/text.js";
 import { isName } from "../../registrar/batches.js";
-import { fleetNames, numberOfFleet } from "../../registrar/onboarding/named-fleet.js";
+import { fleetNames, numberOfFleet } from "../../registrar/fleet-names.js";
 import { type CommandContext, warnAfterSuccess, warningsOf } from "../../terminal/command.js";
 
 /** Help text of an option or argument that takes one fleet. */

@@ -17,7 +17,7 @@ import { expectName } from "../batches.js";
 import type { Connection } from "../connections.js";
 import { mayHaveEnrolled } from "../enrolments.js";
 import { untilBatchIsFinal } from "../final-batch.js";
-import { numberOfFleet } from "../onboarding/named-fleet.js";
+import { numberOfFleet } from "../fleet-names.js";
 import type {
   ProfileRequest,
   ProfileResult,

@@ -1,9 +1,7 @@
 /** Follows the guide to attestation, on a machine with an emulated TPM that is also its own verifier. */
-import { readFile } from "node:fs/promises";
-
 import { follow } from "./follow.js";
 import { ATTESTATION } from "./pages.js";
-import { type Participants, deliverToken, printedBy } from "./participants.js";
+import { type Participants, deliverToken, printedBy, rootOf } from "./participants.js";
 import { stepsOf } from "./steps.js";
 import { addTpmDevice } from "./tpm-device.js";
 
@@ -17,7 +15,6 @@ export async function followAttestation(participants: Participants): Promise<() 
   const { first = [], last = [] } = Object.groupBy(stepsOf(ATTESTATION), ({ section }) =>
     section === NEEDS_BATCH ? "last" : "first",
   );
-  const meshFile = registrar.file("registrar", "mesh.json");
   await follow(first, readers, {
     "policy init": () => registrar.receive(machine.workFile("good.evidence")),
     "device join": () => deliverToken(registrar.workFile("camera-tokens.csv"), "C-001", machine.workFile("token")),
@@ -30,10 +27,9 @@ export async function followAttestation(participants: Participants): Promise<() 
     async "attest verify"() {
       for (const name of ["attestation.cbor", "bundle.cbor"]) await machine.receive(machine.file("device", name));
       const { index } = JSON.parse(await printedBy(machine, "swarmkeep device show --json")) as { index: number };
-      const { rootFingerprint } = JSON.parse(await readFile(meshFile, "utf8")) as { rootFingerprint: string };
       await machine.set("INDEX", String(index));
-      await machine.set("ROOT", rootFingerprint);
+      await machine.set("ROOT", await rootOf(registrar));
     },
   }).finally(machine.off);
-  return () => follow(last, readers, { "attest log": () => machine.receive(meshFile) });
+  return () => follow(last, readers, { "attest log": () => machine.receive(registrar.file("registrar", "mesh.json")) });
 }

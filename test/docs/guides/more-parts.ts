@@ -7,7 +7,7 @@ import { SITES, blockIn, pageCommand } from "../../deploy/production-page.js";
 import { eventually } from "../../e2e/waiting.js";
 import { type Readers, follow } from "./follow.js";
 import { MORE_PARTS } from "./pages.js";
-import { type Participant, type Participants, deliverToken, printedBy } from "./participants.js";
+import { type Participant, type Participants, deliverToken, printedBy, rootOf } from "./participants.js";
 import { stepsOf } from "./steps.js";
 import { addTpmDevice } from "./tpm-device.js";
 
@@ -48,6 +48,22 @@ async function addPlant(registrar: Participant, device: Participant, readers: Re
     { "device join": () => deliverToken(registrar.file("tokens.csv"), "P-001", device.workFile("token.txt")) },
   );
   await logs(device, "tls.crt");
+}
+
+/** Verifiers that have only a bundle take the fleet's name too, on the registrar's machine. */
+async function verifyByName(
+  { registrar, validators }: Participants,
+  device: Participant,
+  ownerKey: string,
+): Promise<void> {
+  await printedBy(device, "swarmkeep device sign data.sealed --out data.sig");
+  for (const path of [ownerKey, ...["data.sealed", "data.sig"].map(device.workFile)]) await registrar.receive(path);
+  const trust = `--fleet plant --validator ${validators[0]?.endpoint} --root ${await rootOf(registrar)}`;
+  for (const command of [
+    "shards verify data.sealed --signature data.sig",
+    "shards open data.sealed --key owner.key --out data.txt --require-origin proven",
+  ])
+    expect(await printedBy(registrar, `swarmkeep ${command} ${trust}`)).to.contain("plant was taken as fleet");
 }
 
 export async function followMoreParts(participants: Participants): Promise<void> {
@@ -102,6 +118,7 @@ export async function followMoreParts(participants: Participants): Promise<void>
     await sensor.off();
   }
   expect(await readFile(workstation.workFile("data.txt"))).to.deep.equal(await readFile("/etc/os-release"));
+  await verifyByName(participants, device, workstation.workFile("owner.key"));
   const shown = await printedBy(workstation, "swarmkeep keys show deploy");
   expect(shown).to.match(new RegExp(`standby\\s+0x\\w+@${sites.at(-1)?.endpoint}`));
   await sites[0]?.terminal.stopJobs();

@@ -62,6 +62,12 @@ export async function accountOf(participant: Participant, role: string): Promise
   return `0x${address.replace(/^0x/, "")}`;
 }
 
+/** Returns the root's fingerprint from the registrar's mesh file. */
+export async function rootOf(registrar: Participant): Promise<string> {
+  const content = await readFile(registrar.file("registrar", "mesh.json"), "utf8");
+  return (JSON.parse(content) as { rootFingerprint: string }).rootFingerprint;
+}
+
 /** Runs a command that a page asks for in prose, and returns its output. @throws Error if it fails */
 export async function printedBy({ terminal }: Participant, command: string): Promise<string> {
   const { code, output } = await terminal.type(command);
