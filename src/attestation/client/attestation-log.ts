@@ -59,7 +59,8 @@ export async function expectFleet({ fleets }: MeshLedger["contracts"], fleetId: 
   throw new SwarmkeepError(`this mesh has no fleet ${fleetId}`, {
     kind: "usage",
     code: "unknown-fleet",
-    advice: "Give --fleet the number that `swarmkeep fleet register` printed. The explorer lists all fleets.",
+    advice:
+      "Give --fleet a name from `swarmkeep fleet add`, or a number from `swarmkeep fleet list`. The explorer lists all fleets.",
     details: { fleet: fleetId },
   });
 }
