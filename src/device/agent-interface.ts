@@ -3,6 +3,7 @@ import type { AnonymousCredentials } from "./attestation/anonymous.js";
 import type { SwarmkeepError } from "../base/runtime/errors.js";
 import type { ObtainedRecord } from "./attestation/attestation.js";
 import type { Activate, MachineEvidence } from "../attestation/client/collectors/settings.js";
+import type { DeviceKey } from "../base/encoding/cose-key.js";
 import type { Clock } from "../base/runtime/clock.js";
 import type { GroupAlgorithm, KeyType, RevocationReason } from "../base/statements/cose.js";
 import type { RevocationReasonName } from "../base/statements/revocation-reason.js";
@@ -42,6 +43,10 @@ export interface AgentOptions {
   readonly random?: () => number;
   /** Provides the machine's attestation evidence, for fleets that require attestation for each certificate. */
   readonly evidence?: (activate: Activate) => Promise<MachineEvidence>;
+  /** Called with the key of each new certificate, before the certificate is stored. */
+  readonly onIssued?: (key: DeviceKey) => Promise<void>;
+  /** Returns a text that changes with each boot of the machine, or is empty if that is unknown. Defaults to Linux's boot id. */
+  readonly bootId?: () => Promise<string>;
 }
 
 export interface AskOptions {
@@ -126,7 +131,10 @@ export interface Agent {
   renewalTime(): Promise<number>;
   /** Returns the time by which the agent works, in seconds since 1970: the machine's, unless validators have corrected it. */
   now(): number;
-  /** Checks the clock, and enrols or renews if that is due. Returns the new certificate, if there is one. */
+  /**
+   * Checks the clock, and enrols or renews if that is due. In a fleet with an appraisal policy, it also attests after a
+   * boot. Returns the new certificate, if there is one.
+   */
   renewIfDue(signal?: AbortSignal): Promise<Certificate | undefined>;
   /**
    * Returns when `renewIfDue` next asks a member for news, in seconds since 1970; Infinity if it does not. A call of

@@ -10,7 +10,7 @@ import { MeshClock } from "./mesh/mesh-clock.js";
 import { MemberNews } from "./mesh/member-news.js";
 import type { Fetching } from "./mesh/public-data.js";
 import { uplink } from "../base/net/link-speed.js";
-import { keyToEnrol, newKeyFor } from "./certified-key.js";
+import { hardwareKey, keyToEnrol, newKeyFor } from "./certified-key.js";
 import { dueTime, renewalSchedule } from "./schedule.js";
 import {
   type Certificate,
@@ -24,6 +24,7 @@ import { MESSAGE_ID_LENGTH, signMessage } from "../ca/core/signed-message.js";
 import { keysOf } from "../committee/core/succession.js";
 import { equalBytes } from "../base/crypto/bytes.js";
 import { Refusal } from "../base/encoding/refusal.js";
+import { ownIdentity } from "../base/runtime/process-identity.js";
 import { WorkQueue } from "../base/runtime/work-queue.js";
 import { CA_PATH } from "../ca/core/paths.js";
 import { meshDissolved } from "../committee/core/disabled-keys.js";
@@ -34,6 +35,7 @@ import { SwarmkeepError, fileError } from "../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS, COSE_ALG, type GroupAlgorithm } from "../base/statements/cose.js";
 import { revocationReason } from "../base/statements/revocation-reason.js";
 import { AnnouncedPolicy } from "./attestation/announced-policy.js";
+import type { Judging } from "./attestation/attested-issuance.js";
 import type { AnonymousCredentials } from "./attestation/anonymous.js";
 import { obtainAdmission } from "./certificates/candidacy.js";
 import { RollbackMarks } from "./revocation/rollback-marks.js";
@@ -167,7 +169,8 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const listingPath = store.folder.file(LISTING_FILE);
   const newestCrl = await store.newestCrl();
   const marks: RollbackMarks = new RollbackMarks(store, newestCrl, onUnstored);
-  const context = { store, mesh, checks, clock, random, announced: { issuer: defaultIssuer, names: offeredNames } };
+  const announced = { issuer: defaultIssuer, names: offeredNames };
+  const context = { store, mesh, checks, clock, random, announced, onIssued: options.onIssued };
   const readers = revocationReaders(context, marks);
   const lists = new ListSource(context, CA_PATH.crl, CRL_LIMITS);
   const keepingCrl = new WorkQueue();
@@ -313,10 +316,25 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       if (error instanceof SwarmkeepError && error.code === "revoked") await noteListing(terms.signal);
       if (!(error instanceof SwarmkeepError) || !TO_BE_JUDGED.has(error.code)) throw error;
       const { obtainAttestedCertificate } = await import("./attestation/attested-issuance.js");
-      const head = (): Promise<SignedDrlHead> => agent.head(terms.signal);
-      const judging = { signer: keystore.identity, evidence: agent.evidence, head };
-      return obtainAttestedCertificate(context, terms, error, judging);
+      return obtainAttestedCertificate(context, terms, error, await judging(terms.signal));
     }
+  };
+  const judging = async (signal: AbortSignal | undefined): Promise<Judging> => {
+    const { Boots } = await import("./attestation/boots.js");
+    const boots = new Boots(store, await (options.bootId?.() ?? ownIdentity().then(({ boot }) => boot)));
+    return { signer: keystore.identity, evidence: agent.evidence, head: () => agent.head(signal), boots };
+  };
+  /** Returns when to call it again. Members announce a policy with their time, so a device without one sends nothing. */
+  const attestBoot = async (signal: AbortSignal | undefined): Promise<number> => {
+    if (agent.trust?.committee === undefined || !announcedPolicy.isAnnounced(mesh.quorum.f)) return Infinity;
+    const machine = await judging(signal);
+    return machine.boots.attestIfDue(seconds(clock), async (policy) => {
+      const { attestAgain } = await import("./attestation/attested-issuance.js");
+      const current = await needCertificate();
+      const signer = await keystore.find(decodeCertificate(current).key);
+      const subject = { signer, certified: signer, current, attempts: DEFAULT_ATTEMPTS, signal };
+      await clock.repeating(() => attestAgain(context, subject, machine, policy));
+    });
   };
   const finish = async (terms: IssuanceOptions, signal: AbortSignal | undefined): Promise<Certificate> => {
     const issued = decodeCertificate(await obtainWithOwnNames(offeredNames, () => mesh.quorum.f, terms, obtain));
@@ -409,7 +427,9 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       const was = decodeCertificate(current);
       const signer = await keystore.find(was.key);
       const certified =
-        given.newKey === undefined ? (keystore.tokenKey ?? signer) : await newKeyFor(options, "renew", given.newKey);
+        given.newKey === undefined
+          ? ((await hardwareKey(keystore)) ?? signer)
+          : await newKeyFor(options, "renew", given.newKey);
       const { joinMethod } = provisioning;
       const terms = { kind: "renew", signer, certified, joinMethod, csr: undefined, current } as const;
       const x509 = x509Options(given, await storedNames(store, given.scope ?? was.scope));
@@ -436,6 +456,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
       { usesX509, awaitX509 },
       (signal) => proofs.keep(agent, signal),
       shards.keepKey,
+      attestBoot,
     ),
 
     async revoke(nameOrNumber, given = {}) {

@@ -11,8 +11,7 @@ import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type Agent, type AgentOptions, createAgent } from "./agent.js";
 import { completeProvisioning } from "../ca/client/provisioning/early-delivery.js";
-import type { DeviceIdentity } from "../ca/client/provisioning/identity.js";
-import type * as Settings from "../attestation/client/collectors/settings.js";
+import type { EvidenceSettings } from "../attestation/client/collectors/settings.js";
 import {
   type DeviceSecret,
   type SealedKeystore,
@@ -22,6 +21,9 @@ import {
   openSealedKeystore,
   type KeystoreOptions,
 } from "../ca/client/provisioning/keystore.js";
+import { placeOfKey } from "./machine/key-place.js";
+import { type GivenChoices, MachineChoices, loadSettings } from "./machine/machine-choices.js";
+import { withTpm } from "./machine/tpm-keystore.js";
 import type { Nearby } from "./nearby/nearby.js";
 import type { Transport } from "./mesh/transport.js";
 import type { Provisioning } from "../ca/client/provisioning/provisioning.js";
@@ -99,7 +101,7 @@ export async function createDevice(
 
 export interface OpenOptions extends Pick<AgentOptions, "onWarning" | "mirrors"> {
   /** Replaces the stored settings for collecting evidence. A device without stored settings uses its TPM. */
-  readonly evidence?: Settings.EvidenceSettings | undefined;
+  readonly evidence?: EvidenceSettings | undefined;
   /** Interfaces on which it asks for validators and neighbours, as for `openNearby`; by default none. */
   readonly discover?: readonly string[] | undefined;
   /**
@@ -125,10 +127,6 @@ export async function openNearby({ meshId }: Provisioning, interfaces: readonly 
   return openLocalNetwork(interfaces, meshId);
 }
 
-const evidenceFile = ({ folder }: DeviceStore): string => folder.file("evidence.json");
-/** Loaded when needed: most devices never show evidence. */
-const loadSettings = (): Promise<typeof Settings> => import("../attestation/client/collectors/settings.js");
-
 /**
  * Lets the agent collect evidence as the device's folder describes. The keystore then finds the device's key in its TPM too, if it
  * has one there; such a key cannot be exported for TLS (`key-in-tpm`).
@@ -142,32 +140,21 @@ const loadSettings = (): Promise<typeof Settings> => import("../attestation/clie
 export function withStoredEvidence(
   store: DeviceStore,
   sealed: SealedKeystore,
-): { readonly keystore: SealedKeystore; readonly evidence: NonNullable<AgentOptions["evidence"]> } {
-  /** Looks for the key in the TPM. @param error the sealed keystore's error, rethrown unless the key is found */
-  const inTpm = async (key: DeviceKey, error: unknown): Promise<DeviceIdentity> => {
-    if (!(error instanceof SwarmkeepError) || error.code !== "key-missing") throw error;
-    const found = await (await loadSettings()).hardwareKey(evidenceFile(store));
-    if (found !== undefined && isSameKey(found.key, key)) return found;
-    throw error;
-  };
-  const keystore: SealedKeystore = {
-    ...sealed,
-    find: (key) => sealed.find(key).catch((error: unknown) => inTpm(key, error)),
-    privateKey: (key) =>
-      sealed.privateKey(key).catch(async (error: unknown) => {
-        await inTpm(key, error);
-        throw new SwarmkeepError("this device's key is in its TPM, and cannot be exported", {
-          kind: "usage",
-          code: "key-in-tpm",
-          advice:
-            "Run `swarmkeep device run` without --form, and give tls.crt to software that uses the TPM: OpenSSL's provider tpm2 takes the key as handle:0x81010a7f.",
-        });
-      }),
-  };
+): { readonly keystore: SealedKeystore } & Required<Pick<AgentOptions, "evidence" | "onIssued">> {
+  return withChoices(store, sealed, new MachineChoices(store.folder));
+}
+
+function withChoices(
+  store: DeviceStore,
+  sealed: SealedKeystore,
+  choices: MachineChoices,
+): ReturnType<typeof withStoredEvidence> {
+  const cache = store.folder.file("collateral.cbor");
   return {
-    keystore,
+    keystore: withTpm(sealed, choices),
     evidence: async (activate) =>
-      (await loadSettings()).machineEvidence(evidenceFile(store), sealed.identity, activate),
+      (await loadSettings()).machineEvidence(await choices.evidence(), sealed.identity, activate, cache),
+    onIssued: (key) => choices.keep(() => isInTpm(store, key, choices)),
   };
 }
 
@@ -184,32 +171,67 @@ export function withStoredEvidence(
 export async function openDevice(
   path: string,
   passphrase: string,
-  { evidence: given, discover, mirrors, onWarning, mayShare = false }: OpenOptions = {},
+  options: OpenOptions = {},
 ): Promise<{ readonly agent: Agent; readonly keystore: SealedKeystore }> {
+  const { agent, keystore, keepEvidence } = await openWithChoices(path, passphrase, options);
+  await keepEvidence().catch(async (error: unknown) => {
+    await agent.close();
+    throw error;
+  });
+  return { agent, keystore };
+}
+
+export interface OpenedDevice {
+  readonly agent: Agent;
+  readonly keystore: SealedKeystore;
+  readonly choices: MachineChoices;
+  /** Stores the given settings for evidence without a new certificate. */
+  readonly keepEvidence: () => Promise<void>;
+}
+
+/**
+ * Opens a device as `openDevice` does, but stores `evidence` and `tpm` only with the next certificate.
+ * @param replaced for tests
+ */
+export async function openWithChoices(
+  path: string,
+  passphrase: string,
+  { evidence, tpm, discover, mirrors, onWarning, mayShare = false }: OpenOptions & GivenChoices,
+  replaced: Partial<AgentOptions> = {},
+): Promise<OpenedDevice> {
   const store = await openDeviceStore(path).catch((error: unknown) => {
     if (!mayShare || !(error instanceof SwarmkeepError) || error.code !== "folder-locked") throw error;
     return openDeviceStore(path, { isShared: true });
   });
   try {
-    if (given !== undefined) await (await loadSettings()).storeEvidenceSettings(evidenceFile(store), given);
-    const machine = withStoredEvidence(store, await openSealedKeystore(store.folder, passphrase));
+    const choices = new MachineChoices(store.folder, { evidence, tpm });
+    const machine = withChoices(store, await openSealedKeystore(store.folder, passphrase), choices);
     const { keystore } = machine;
+    if (tpm === true && keystore.tokenKey !== undefined) throw tokenInUse();
     const nearby = discover && (await openNearby(store.provisioning, discover));
     const transport = nearby?.transport ?? tlsTransport;
-    return {
-      keystore,
-      agent: await createAgent({
-        store,
-        ...machine,
-        transport,
-        nearby,
-        mirrors,
-        onWarning,
-        checks: await loadChecks(),
-      }),
+    const checks = await loadChecks();
+    const agent = await createAgent({ store, ...machine, transport, nearby, mirrors, onWarning, checks, ...replaced });
+    const keepEvidence = async (): Promise<void> => {
+      if (evidence === undefined) return;
+      const key = (await agent.certificate().catch(() => undefined))?.key;
+      await choices.keepEvidence(async () => key !== undefined && isInTpm(store, key, choices));
     };
+    return { agent, keystore, choices, keepEvidence };
   } catch (error) {
     await store.close();
     throw error;
   }
+}
+
+async function isInTpm({ folder }: DeviceStore, key: DeviceKey, choices: MachineChoices): Promise<boolean> {
+  return (await placeOfKey(folder.path, key, choices)).place === "tpm";
+}
+
+function tokenInUse(): SwarmkeepError {
+  return new SwarmkeepError("this device's key is in a token, and cannot move to the TPM", {
+    kind: "usage",
+    code: "key-in-token",
+    advice: "Leave out --tpm.",
+  });
 }

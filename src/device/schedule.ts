@@ -59,6 +59,7 @@ interface X509Checks {
 /**
  * Creates the agent's functions for scheduled renewal.
  * @param keepKey fetches a key from joint shards if one is due, and returns when the next one is
+ * @param attestBoot attests if that is due after a boot, and otherwise returns when it is
  */
 export function renewalSchedule(
   agent: () => Agent,
@@ -67,8 +68,10 @@ export function renewalSchedule(
   { usesX509, awaitX509 }: X509Checks,
   keepProof: (signal: AbortSignal) => Promise<void>,
   keepKey: (signal?: AbortSignal) => Promise<number>,
+  attestBoot: (signal: AbortSignal | undefined) => Promise<number>,
 ): Pick<Agent, "renewIfDue" | "keepCertified" | "newsTime"> {
   let unchecked = { from: 0, until: 0, isAnswered: false };
+  let bootTime = Infinity;
 
   /** Returns whether the clock needs no comparison with a quorum. */
   async function isConfirmed(signal: AbortSignal | undefined): Promise<boolean> {
@@ -94,6 +97,8 @@ export function renewalSchedule(
     // Also renew a certificate that is not yet valid by the validators' time. It was issued while their clocks were
     // ahead.
     const isDue = (isAnswered && isEarly()) || seconds(clock) >= (await agent().renewalTime());
+    // A renewal attests by itself.
+    bootTime = isDue ? Infinity : await attestBoot(signal);
     if (!isDue) return undefined;
     return renewOrEnrol(agent(), current, { ...(signal && { signal }), ...(!(await usesX509()) && { x509: false }) });
   }
@@ -118,7 +123,7 @@ export function renewalSchedule(
       // After a failure, the stored proof stays in use.
       await keepProof(signal).catch(() => signal.throwIfAborted());
       const nextKey = await keepKey(signal);
-      const due = Math.min(await agent().renewalTime(), nextKey) - seconds(clock);
+      const due = Math.min(await agent().renewalTime(), nextKey, bootTime) - seconds(clock);
       // In short steps, since a device's clock may be set, or stop while it sleeps.
       const pause = retry ?? Math.min(due, RETRY_SECONDS);
       if (pause > 0) await clock.sleep(1000 * pause, signal);

@@ -27,7 +27,10 @@
  * attestation.cbor    the newest record of what this machine runs
  * attestation-policy.json  the appraisal policy for it, as the registrar wrote it
  * activation.cbor     the swarm's statement about the attestation key of this machine's TPM
- * evidence.json       how this machine collects evidence (evidence/settings.ts)
+ * evidence.json       how this machine collects evidence (machine/machine-choices.ts)
+ * key-in-tpm          empty; has every certificate issued for the key in the TPM
+ * unfinished-evidence.json, unfinished-key-in-tpm  the same two, from an enrolment that another command may finish
+ * boot.json           the boot of the last attestation (attestation/boots.ts)
  * commitments.cbor    commitments of members for the next certificate (ahead.ts)
  * default-issuer.txt  the default issuer of its fleet, if that has chosen one; certificates/device-twins.ts lists more files
  * x509-postponed.json  a request for X.509 that waits until the root has certified the group keys

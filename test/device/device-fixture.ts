@@ -59,7 +59,7 @@ export async function openTestDevice(
   path: string,
   transport = mesh.transport,
   nearby?: Nearby,
-  more: Pick<AgentOptions, "mirrors" | "onWarning"> = {},
+  more: Pick<AgentOptions, "mirrors" | "onWarning" | "bootId"> = {},
 ): Promise<TestDevice> {
   const store = await openDeviceStore(path);
   const machine = withStoredEvidence(store, await openSealedKeystore(store.folder, PASSPHRASE));

@@ -64,6 +64,7 @@ function routesOf(validator: Validator): Route[] {
     route("POST", `${SHARD_PATH.master}/:fleet`),
     route("POST", SHARD_PATH.shards),
     route("POST", ATTESTATION_PATH.credentialClaims),
+    route("POST", ATTESTATION_PATH.tpmActivation),
     { ...route("POST", ATTESTATION_PATH.verdict), bodyBytes: MAXIMUM_ATTESTATION_LENGTH },
   ];
 }

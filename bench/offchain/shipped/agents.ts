@@ -6,12 +6,10 @@ import { inParallel } from "../../../src/base/runtime/in-parallel.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { clientLagSeconds } from "../../../src/base/statements/mesh-times.js";
 import { decodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
-import { openSealedKeystore } from "../../../src/ca/client/provisioning/keystore.js";
-import { type Agent, createAgent } from "../../../src/device/agent.js";
+import type { Agent } from "../../../src/device/agent.js";
 import { joinWith } from "../../../src/device/joining/join-steps.js";
 import { clientPause } from "../../../src/device/tls/client-checks.js";
-import { loadChecks, type openDevice } from "../../../src/device/open.js";
-import { openDeviceStore } from "../../../src/device/store.js";
+import { openWithChoices } from "../../../src/device/open.js";
 import type { LocalMesh } from "../../../src/local/local-mesh.js";
 import { transportFrom } from "../agents.js";
 import { addressOf } from "../est-requests.js";
@@ -37,15 +35,10 @@ function deviceOf(folder: string, passphrase: string, text: string): Device {
   const token = decodeJoinToken(text);
   const { index } = token.provisioning;
   const path = join(folder, String(index));
-  const open = async (): ReturnType<typeof openDevice> => {
-    const store = await openDeviceStore(path);
-    const keystore = await openSealedKeystore(store.folder, passphrase);
-    const transport = transportFrom(addressOf(index));
-    return { keystore, agent: await createAgent({ store, keystore, transport, checks: await loadChecks() }) };
-  };
+  const replaced = { transport: transportFrom(addressOf(index)) };
   return {
-    join: () => joinWith(path, token, { passphrase: async () => passphrase, cost: LIGHT_KDF, open }),
-    open: async () => (await open()).agent,
+    join: () => joinWith(path, token, { passphrase: async () => passphrase, cost: LIGHT_KDF, replaced }),
+    open: async () => (await openWithChoices(path, passphrase, {}, replaced)).agent,
   };
 }
 

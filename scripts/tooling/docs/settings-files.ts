@@ -346,7 +346,8 @@ export const FILES: readonly SettingsFile[] = [
   },
   {
     title: "evidence.json",
-    about: "In a device's folder: how it collects evidence. `device enroll` writes it from its options.",
+    about:
+      "In a device's folder: how it collects evidence. `device join`, `device enroll` and `device renew` write it from their options.",
     rows: EVIDENCE,
   },
   {

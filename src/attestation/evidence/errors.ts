@@ -21,7 +21,8 @@ const ADVICE: Readonly<Record<EvidenceErrorCode, string>> = {
   "evidence-forged":
     "Collect the evidence again on the machine itself. If it fails again, treat the machine as compromised.",
   "evidence-untrusted": "Send the complete chain of certificates from the vendor of the hardware.",
-  "evidence-unbound": "Collect new evidence for the nonce of the current request.",
+  "evidence-unbound":
+    "Collect new evidence for the nonce of the current request. If the TPM has another key than the certificate, run `swarmkeep device renew --tpm` first.",
   "evidence-expired": "Fetch the vendor's current certificates and collateral, and check the clock.",
   "evidence-revoked": "Do not trust the machine. Ask its vendor for the reason.",
   "evidence-unsupported": "Use a format that docs/protocol/attestation.md lists, or a newer version of Swarmkeep.",

@@ -15,6 +15,8 @@ import {
   verifyAttestationRecord,
 } from "../../ca/core/attestation-record.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { isSameKey } from "../../base/encoding/same-key.js";
+import { keyNotInTpm } from "../../device/machine/tpm-keystore.js";
 import { expectSatisfied } from "../../device/attestation/attestation.js";
 import { sourceOf } from "../../attestation/client/collectors/settings.js";
 import { generateDeviceKey, softwareIdentity } from "../../ca/client/provisioning/identity.js";
@@ -98,8 +100,11 @@ export function register(group: Command): void {
 async function run(context: CommandContext, options: RunOptions): Promise<void> {
   const policy = options.policy === undefined ? undefined : await readInput(options.policy);
   const evidence = await evidenceSettings(options);
-  await withDevice(context, { evidence }, async ({ agent }, signal) => {
-    const { source } = await agent.evidence();
+  await withDevice(context, { evidence }, async ({ agent, keepEvidence }, signal) => {
+    const { source, identity } = await agent.evidence();
+    const current = await agent.certificate();
+    // The record is about the certified key, whereas the manufacturer's CA vouches for the key in the TPM.
+    if (identity && current && !isSameKey(identity.key, current.key)) throw keyNotInTpm("--endorsement-authority");
     /**
      * Issue time of the last failing attestation record. It overrides a passing record with the same time, so the
      * machine then has to attest again.
@@ -110,6 +115,7 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
       const record = await agent.attest(source, { signal, ...(policy && { policy }) });
       if (record.reason !== ATTESTATION_REASON.accepted) failed = record.issued;
       expectSatisfied(record);
+      await keepEvidence();
       const facts = describeRecord(record);
       context.print(facts, `device ${record.index} until ${when(record.expires)}: ${facts.verdict}`);
       if (record.issued <= failed) return RETRY_SECONDS;

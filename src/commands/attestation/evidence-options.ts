@@ -7,6 +7,7 @@ import { REGISTERS } from "../../attestation/evidence/tpm/banks.js";
 import { type FileObject, certificatesOfFile } from "../../base/encoding/files/certificate-file.js";
 import { leafAmong } from "../../base/encoding/files/outline.js";
 import { isServiceAddress } from "../../attestation/client/collectors/collateral.js";
+import { COLLECTORS } from "../../attestation/client/collectors/missing-options.js";
 import type { EvidenceSettings } from "../../attestation/client/collectors/settings.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount, unusedOption } from "../../base/runtime/option-values.js";
@@ -63,9 +64,6 @@ export function withEndorsementOption(command: Command): Command {
 export async function readCertificates(file: string): Promise<readonly FileObject[]> {
   return certificatesOfFile(await readInput(file, 1 << 20), file);
 }
-
-/** For each kind of evidence, the mechanism that collects it on this machine. */
-const COLLECTORS = { tpm2: "tpm2", "sev-snp": "tsm", tdx: "tsm", nitro: "nitro", software: "software" } as const;
 
 function expectCollateral(addresses: readonly string[], kind: EvidenceSettings["kind"]): void {
   if (kind !== "tsm" && kind !== "command") {

@@ -1,5 +1,5 @@
 /** `swarmkeep device enroll | renew`: requests for a certificate. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import type { Certificate } from "../../ca/core/certificate.js";
 import { isPem, parseSinglePem } from "../../base/encoding/pem.js";
@@ -69,6 +69,13 @@ function withCertificateOptions(command: Command): Command {
     .option("--attempts <number>", "number of attempts to get a quorum of valid responses; by default 5");
 }
 
+export function tpmOption(): Option {
+  return new Option(
+    "--tpm",
+    "keep the key of this and all later certificates in the machine's TPM; there is then no tls.key",
+  );
+}
+
 export function registerCertificateCommands(group: Command): void {
   withEndorsementOption(withEvidenceOptions(withCertificateOptions(group.command("enroll"))))
     .alias("enrol")
@@ -79,9 +86,10 @@ export function registerCertificateCommands(group: Command): void {
     .option("--key <file>", "private key of the certificate request, PEM, if it is not the device's key")
     .action(action(enroll));
 
-  withAnnounceOptions(withCertificateOptions(group.command("renew")))
+  withEndorsementOption(withEvidenceOptions(withAnnounceOptions(withCertificateOptions(group.command("renew")))))
     .description("renew the certificate now; stop `device run` first")
     .option("--watch", "keep renewing before expiry until stopped")
+    .addOption(tpmOption().conflicts(["newKey", "watch"]))
     .action(action(renew));
 }
 
@@ -104,16 +112,20 @@ async function enroll(context: CommandContext, options: EnrollOptions): Promise<
   const key = options.key === undefined ? undefined : await readPrivateKey(options.key);
   const bundle = options.bundle === undefined ? undefined : await readObject(options.bundle);
   const evidence = await evidenceSettings(options);
-  await withDevice(context, { evidence, ...discoveryOf(options) }, async ({ agent, keystore }, signal) => {
+  await withDevice(context, { evidence, ...discoveryOf(options) }, async ({ agent, keystore, choices }, signal) => {
     if (bundle !== undefined) await agent.adoptBundle(bundle);
     if (key !== undefined) await keystore.add(key);
     const validators = options.validator ?? [];
     // An enrolment asks for a bundle only if the device has none.
     if (validators.length > 0 && agent.trust?.committee !== undefined) await agent.refreshBundle(validators, signal);
+    await choices.beginEnrolment();
     const certificate = await onceRegistered(
       () => agent.enrol({ ...wanted, ...(csr && { csr }), validators, signal }),
       signal,
-    );
+    ).catch(async (error: unknown) => {
+      await choices.failEnrolment(error);
+      throw error;
+    });
     // If members refuse the X.509 form, the certificate is issued without it; report that here.
     const isWithout = options.x509 !== false && (await agent.tlsFiles()) === undefined;
     report(
@@ -143,13 +155,16 @@ function requestOf(content: Uint8Array): Uint8Array {
   return isPem(text) ? parseSinglePem(text, ...REQUEST_LABELS) : content;
 }
 
-async function renew(
-  context: CommandContext,
-  options: CertificateOptions & AnnounceOptions & { readonly watch?: boolean },
-): Promise<void> {
+interface RenewOptions extends CertificateOptions, AnnounceOptions, EvidenceOptions {
+  readonly watch?: boolean;
+  readonly tpm?: boolean;
+}
+
+async function renew(context: CommandContext, options: RenewOptions): Promise<void> {
   const wanted = certificateOptions(options);
   const besideNeighbours = neighbourService(context, options, options.watch === true);
-  await withDevice(context, discoveryOf(options), async ({ agent }, signal) => {
+  const choices = { evidence: await evidenceSettings(options), tpm: options.tpm };
+  await withDevice(context, { ...choices, ...discoveryOf(options) }, async ({ agent }, signal) => {
     if (options.watch !== true) return report(context, await agent.renew({ ...wanted, signal }));
     await besideNeighbours(agent, () =>
       agent.keepCertified(signal, (event) => {

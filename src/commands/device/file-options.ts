@@ -36,7 +36,7 @@ export function withFileOptions(command: Command): Command {
     .option("--issuer <name>", "ed25519, or p256 (experimental), which adds root.pem; by default the fleet's choice")
     .option(
       "--form <name...>",
-      "further files: combined (tls.pem, for HAProxy), pkcs12 (tls.p12, for Java and Windows); without CA certificates: leaf (tls.leaf.crt), pkcs12-leaf (tls.leaf.p12)",
+      "further files: combined (tls.pem, for HAProxy), pkcs12 (tls.p12, for Java and Windows); without CA certificates: leaf (tls.leaf.crt), pkcs12-leaf (tls.leaf.p12); for a key in the TPM: tss2 (tls.tss2, for curl)",
     )
     .option("--pkcs12-alias <name>", "alias of the key in tls.p12 and tls.leaf.p12; by default device")
     .addOption(
@@ -47,12 +47,18 @@ export function withFileOptions(command: Command): Command {
     );
 }
 
-const FORMS = { combined: "tls.pem", leaf: "tls.leaf.crt", pkcs12: "tls.p12", "pkcs12-leaf": "tls.leaf.p12" } as const;
+const FORMS = {
+  combined: "tls.pem",
+  leaf: "tls.leaf.crt",
+  pkcs12: "tls.p12",
+  "pkcs12-leaf": "tls.leaf.p12",
+  tss2: "tls.tss2",
+} as const;
 
 /** @throws SwarmkeepError `bad-choice`, `option-unused`, `package-missing`, and those of `readPkcs12Password` and `pkcs12Form` */
 export async function fileSettings(
   options: FileOptions,
-): Promise<Pick<TlsFolderOptions, "issuer" | "forms" | "leaf" | "crl" | "intervalSeconds" | "waits">> {
+): Promise<Pick<TlsFolderOptions, "issuer" | "forms" | "leaf" | "tss2" | "crl" | "intervalSeconds" | "waits">> {
   const { interval, crl, issuer, form = [] } = options;
   const files = [...new Set(form)].map((name) => choose<TlsFileName>(FORMS, name, "--form"));
   const usual = crl === false ? CHECK_SECONDS.standing : CHECK_SECONDS.list;
@@ -63,6 +69,7 @@ export async function fileSettings(
     issuer: issuer === undefined ? undefined : parseIssuer(issuer),
     forms: [...(files.includes("tls.pem") ? [COMBINED_PEM] : []), ...(await pkcs12Forms(options, files))],
     leaf: files.includes("tls.leaf.crt"),
+    tss2: files.includes("tls.tss2") ? (await import("../../device/tls/tss2-key.js")).tss2Key : undefined,
   };
 }
 

@@ -5,6 +5,13 @@ import { decodeText, visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { decodeJoinToken } from "../../ca/client/provisioning/join-token.js";
 import { type CommandContext, action, asSwarmkeepError, readInput, warningsOf } from "../../terminal/command.js";
+import { placeOfKey } from "../../device/machine/key-place.js";
+import {
+  type EvidenceOptions,
+  evidenceSettings,
+  withEndorsementOption,
+  withEvidenceOptions,
+} from "../attestation/evidence-options.js";
 import { describeCertificate } from "../shared/describe-objects.js";
 import {
   type TokenOptions,
@@ -14,9 +21,11 @@ import {
   withTokenOptions,
 } from "../shared/options.js";
 import { commandTrust, nowSeconds } from "../shared/trust.js";
+import { tpmOption } from "./certificates.js";
 import { KEY_LABEL, readPrivateKey, tokenKeyAt } from "./init.js";
 
-interface JoinFlags extends TokenOptions {
+interface JoinFlags extends TokenOptions, EvidenceOptions {
+  readonly tpm?: boolean;
   readonly tokenFile: string;
   readonly key?: string;
   readonly keyType?: string;
@@ -34,8 +43,9 @@ export function registerJoin(group: Command, interruptible: Interruptible): void
     .addOption(
       new Option("--key-type <type>", "type of the new key: ed25519, or by default p256").conflicts(["key", "pkcs11"]),
     )
+    .addOption(tpmOption().conflicts(["keyType", "pkcs11"]))
     .option("--validator <host:port>", "validator to ask for a bundle; can be repeated", collectValidator);
-  withTokenOptions(command, KEY_LABEL).action(
+  withEndorsementOption(withEvidenceOptions(withTokenOptions(command, KEY_LABEL))).action(
     action<JoinFlags>((context, options) => interruptible((signal) => join(context, options, signal))),
   );
 }
@@ -51,6 +61,8 @@ async function join(context: CommandContext, options: JoinFlags, signal: AbortSi
     key: options.key === undefined ? undefined : await readPrivateKey(options.key),
     keyType: options.keyType === undefined ? undefined : parseKeyType(options.keyType, "--key-type"),
     hardwareKey: place && (() => tokenKeyAt(place)),
+    tpm: options.tpm,
+    evidence: await evidenceSettings(options),
     validators: options.validator,
     onWarning: warningsOf(context),
     // Commands have a last bundle of their own, which may come from the thief of the old keys.
@@ -59,11 +71,13 @@ async function join(context: CommandContext, options: JoinFlags, signal: AbortSi
     signal,
   });
   const { index, scope, expires } = certificate;
+  const key = await placeOfKey(folder, certificate.key);
   context.print(
-    { folder, index, serialNumber, isChanged, certificate: describeCertificate(certificate) },
+    { folder, index, serialNumber, isChanged, key, certificate: describeCertificate(certificate) },
     [
       `${visibleText(serialNumber)} has ${isChanged ? "joined" : "already joined with this token; nothing changed"}`,
       `device ${index} ${isChanged || expires > nowSeconds() ? "is" : "was"} certified for ${scope} until ${when(expires)}`,
+      ...(key.place === "tpm" ? [`its key is in the TPM, at ${key.name}`] : []),
       ...(isChanged ? [`next: ${context.next("device run --out <folder>")}`] : []),
     ].join("\n"),
   );

@@ -1,18 +1,17 @@
 /** Opens a device for the length of one command. */
-import { type OpenOptions, openDevice } from "../../device/open.js";
+import type { GivenChoices } from "../../device/machine/machine-choices.js";
+import { type OpenOptions, type OpenedDevice, openWithChoices } from "../../device/open.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type CommandContext, warningsOf } from "../../terminal/command.js";
-
-type Device = Awaited<ReturnType<typeof openDevice>>;
 
 /** Opens the device in the data folder, and ends `work` on an interruption. */
 export async function withDevice(
   context: CommandContext,
-  options: OpenOptions,
-  work: (device: Device, signal: AbortSignal) => Promise<void>,
+  options: OpenOptions & GivenChoices,
+  work: (device: OpenedDevice, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   const folder = context.dataFolder("device");
-  const device = await openDevice(folder, await context.passphrase(folder), {
+  const device = await openWithChoices(folder, await context.passphrase(folder), {
     ...options,
     onWarning: warningsOf(context),
   });

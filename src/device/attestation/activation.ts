@@ -20,6 +20,7 @@ import { coseStatementDigest } from "../../committee/core/evidence.js";
 import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { activationTrust } from "./attestation.js";
+import { optionMissing } from "../../attestation/client/collectors/missing-options.js";
 import type { WantedActivation } from "../../attestation/client/collectors/tpm2.js";
 import type { IssuanceContext } from "../certificates/issuance.js";
 import { askPartial } from "../mesh/member-answers.js";
@@ -34,7 +35,7 @@ export interface ActivationOptions extends WantedActivation {
 /**
  * Returns the committee's activation statement for the attestation key, reusing the stored statement while it is valid.
  * Otherwise t members each send the TPM an encrypted challenge, and sign once the TPM has decrypted it.
- * @throws SwarmkeepError `no-endorsement-certificate`, `no-endorsement-chain`, those of `askInRounds` and of the TPM; Refusal and EvidenceError for invalid
+ * @throws SwarmkeepError `no-endorsement-certificate`, `no-endorsement-chain`, `evidence-option-missing`, those of `askInRounds` and of the TPM; Refusal and EvidenceError for invalid
  * certificates
  */
 export async function activated(context: IssuanceContext, options: ActivationOptions): Promise<Uint8Array> {
@@ -74,8 +75,8 @@ export async function activated(context: IssuanceContext, options: ActivationOpt
 }
 
 /**
- * Builds the chain for one of the TPM's endorsement certificates. The chain ends at a CA that the policy names, or else
- * at the highest CA supplied.
+ * Builds the chain for one of the TPM's endorsement certificates. The chain ends at a CA that the policy names or, if
+ * it names none, at the highest CA supplied.
  */
 async function chosenChain(options: ActivationOptions, time: number): Promise<readonly Uint8Array[]> {
   const { tpm, certificate, authorities, named, signal } = options;
@@ -94,11 +95,15 @@ async function chosenChain(options: ActivationOptions, time: number): Promise<re
   const others = [...authorities, ...issuers].toSorted((a, b) => Number(isNamed(b)) - Number(isNamed(a)));
   const chains = certificates.map((one) => unlessRefused(() => endorsementChain(one, others, time)) ?? []);
   const isGiven = (one: Uint8Array): boolean => authorities.some((given) => equalBytes(given, one));
-  for (const isEnd of [isNamed, isGiven]) {
-    for (const chain of chains) {
-      const end = chain.findLastIndex(isEnd);
-      if (end > 0) return chain.slice(0, end + 1);
-    }
+  for (const chain of chains) {
+    const end = chain.findLastIndex(named.length > 0 ? isNamed : isGiven);
+    if (end > 0) return chain.slice(0, end + 1);
+  }
+  if (chains.some((chain) => chain.findLastIndex(isGiven) > 0)) {
+    throw optionMissing(
+      "the given certificates do not lead from this TPM to a CA that the policy names",
+      "--endorsement-authority <file...> with all certificates up to that CA",
+    );
   }
   throw new SwarmkeepError(
     "none of the given authorities has certified this TPM, directly or through those in the TPM",

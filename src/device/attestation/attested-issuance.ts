@@ -17,9 +17,10 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { ATTESTATION_PATH } from "../../attestation/core/paths.js";
 import { GatherError } from "../../committee/core/gather.js";
 import { seconds } from "../../base/runtime/clock.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
 import { refused } from "../../base/statements/errors.js";
 import { type AttestationOptions, expectSatisfied, obtainRecord } from "./attestation.js";
+import type { Boots } from "./boots.js";
 import type { MachineEvidence } from "../../attestation/client/collectors/settings.js";
 import type { DeviceIdentity } from "../../ca/client/provisioning/identity.js";
 import { type IssuanceContext, type IssuanceOptions, obtainCertificate } from "../certificates/issuance.js";
@@ -35,7 +36,11 @@ export interface Judging {
   readonly signer: DeviceIdentity;
   readonly evidence: () => Promise<MachineEvidence>;
   readonly head: () => Promise<SignedDrlHead>;
+  readonly boots: Boots;
 }
+
+/** The part of a request for a certificate that an attestation needs. */
+type Subject = Pick<IssuanceOptions, "signer" | "certified" | "current" | "ticket" | "attempts" | "signal">;
 
 /** The digest of the policy that members demand with this code; undefined for other errors. */
 function demandedBy(error: unknown, reason: "attestation-needed" | "on-hold"): string | undefined {
@@ -108,13 +113,34 @@ async function storedRecord({ store }: IssuanceContext): Promise<AttestationReco
   }
 }
 
-/** Attests, and returns the issuance request with the attestation record added. */
-async function attested(
+/**
+ * Attests without requesting a certificate, which would use the device's quota.
+ * @param digest of the fleet's policy; by default that of the stored record
+ * @throws SwarmkeepError `not-attested`, and those of `obtainRecord`
+ */
+export async function attestAgain(
   context: IssuanceContext,
-  options: IssuanceOptions,
-  { signer, evidence, head }: Judging,
+  subject: Subject,
+  judging: Judging,
+  digest: string | undefined,
+): Promise<void> {
+  const last = await storedRecord(context);
+  const policy = digest ?? (last && bytesToHex(last.policy));
+  if (policy === undefined) return judging.boots.settle(undefined);
+  await attested(context, subject, judging, policy).catch((error: unknown) => {
+    if (!hasCode(error, "unknown-policy")) throw error;
+    // The announcement of the fleet's new policy causes a renewal.
+    return judging.boots.settle(undefined);
+  });
+}
+
+/** Attests, and returns the request with the attestation record added. */
+async function attested<Options extends Subject>(
+  context: IssuanceContext,
+  options: Options,
+  { signer, evidence, head, boots }: Judging,
   digest: string,
-): Promise<IssuanceOptions> {
+): Promise<Options> {
   const { store, clock } = context;
   const { attempts, signal } = options;
   const policy = await fetchPolicy(context, digest, signal);
@@ -134,6 +160,7 @@ async function attested(
   const hasFailed = last !== undefined && last.reason !== ATTESTATION_REASON.accepted && last.issued >= record.issued;
   if (hasFailed && record.reason === ATTESTATION_REASON.accepted) throw awaitsRelease(record.index);
   await store.saveAttestation(record.encoded);
+  await boots.settle(digest);
   expectSatisfied(record);
   const attestedSeconds = record.expires - seconds(clock) - MARGIN_SECONDS;
   return { ...options, certified, attestation: record.encoded, attestedSeconds };
@@ -142,7 +169,7 @@ async function attested(
 /** Returns the key that signs a request for a record, and the proof that it is this device's. */
 async function proofOf(
   { store: { provisioning } }: IssuanceContext,
-  { signer, certified, current, ticket }: IssuanceOptions,
+  { signer, certified, current, ticket }: Subject,
   manifestKey: DeviceIdentity,
 ): Promise<Pick<AttestationOptions, "signer" | "identity">> {
   const { meshId, index, enrolment, firstBoot } = provisioning;

@@ -22,6 +22,7 @@ import {
 } from "../../ca/core/request.js";
 import type { CommitteeMember } from "../../ca/core/committee-list.js";
 import { type DeviceProfile, profileHash } from "../../ca/core/profiles/profile.js";
+import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import { meshAuthority, signedBySwarm } from "../../ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign, splitNames, verifyDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
@@ -93,6 +94,8 @@ export interface IssuanceContext {
   readonly checks: SigningChecks;
   readonly clock: Clock;
   readonly random: () => number;
+  /** Called with the key of a new certificate, before any form of it is stored. */
+  readonly onIssued?: ((key: DeviceKey) => Promise<void>) | undefined;
   /** The settings that members have announced to the device. A renewal through one member needs them. */
   readonly announced?: {
     readonly issuer: { name(): Promise<IssuerName> };
@@ -180,6 +183,7 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
       const { certificate, x509, withNewCommittee } = await ask(context, { ...options, signer }, request, sign);
       verifyCertificate(certificate, mesh.trust, seconds(clock), checks);
       if (x509 !== undefined) verifyDeviceCertificate(x509, mesh.trust, seconds(clock), checks.device);
+      await context.onIssued?.(request.key);
       const isByFrost = x509 !== undefined || request.algorithm === COSE_ALG.eddsa;
       // A failure to update the bundle must not lose the certificate. A later answer of a member triggers the update
       // again.

@@ -16,6 +16,8 @@ import type { JoinToken } from "../../ca/client/provisioning/join-token.js";
 import { DEVICE_KDF, type DeviceSecret, manifestKeyOf, writeKeystore } from "../../ca/client/provisioning/keystore.js";
 import { DEVICE_ROLE, type Provisioning, encodeProvisioning } from "../../ca/client/provisioning/provisioning.js";
 import type { KeyInToken } from "../../ca/client/provisioning/token-key.js";
+import { MachineChoices } from "../machine/machine-choices.js";
+import { tpmOf } from "../machine/tpm-keystore.js";
 import { PEM_FILES, readDeviceFiles } from "../store.js";
 import type { JoinOptions } from "./join-types.js";
 import { saveUsedTokens, usedTokens } from "./used-tokens.js";
@@ -33,17 +35,18 @@ const OF_FAILED_JOIN = [
   "own-names.txt",
   "attestation.cbor",
   "activation.cbor",
+  "boot.json",
   ...PEM_FILES.map((name) => `${name}.pem`),
 ];
 
-export interface KeyChoice extends Pick<JoinOptions, "key" | "keyType" | "cost"> {
+export interface KeyChoice extends Pick<JoinOptions, "key" | "keyType" | "cost" | "tpm" | "evidence"> {
   /** Opens the device's key in a PKCS#11 token. */
   readonly hardwareKey?: (() => Promise<KeyInToken>) | undefined;
 }
 
 /**
  * Creates the token's device, unless the folder has it. The device of a join that never got a certificate is replaced.
- * @throws SwarmkeepError `join-token-foreign`, `wrong-device-key`, and those of data folders
+ * @throws SwarmkeepError `join-token-foreign`, `wrong-device-key`, and those of data folders and of the TPM
  */
 export async function prepareFolder(
   path: string,
@@ -59,6 +62,9 @@ export async function prepareFolder(
     const foreign = files && foreignError(path, files.provisioning, token);
     if (foreign !== undefined && !isVacant) throw foreign;
     const hardware = await choice.hardwareKey?.();
+    const choices = new MachineChoices(folder, choice);
+    // A machine without a usable TPM fails before the folder has a code with which `device run` could enrol.
+    if (choice.tpm === true) await (await tpmOf(choices)).identity();
     const given = hardware?.key ?? (choice.key && manifestKeyOf({ kind: "key", privateKey: choice.key }));
     if (files !== undefined && foreign === undefined) {
       const { key } = files.provisioning.enrolment;
@@ -77,6 +83,7 @@ export async function prepareFolder(
     const { cost = DEVICE_KDF } = choice;
     await writeKeystore(folder, passphrase, { cost, secret, token: hardware, code: token.code?.characters });
     await saveUsedTokens(path, { used: [] });
+    await choices.beginJoin();
     await saveProvisioning(path, token.provisioning, given ?? manifestKeyOf(secret as DeviceSecret));
   } finally {
     await folder.close();

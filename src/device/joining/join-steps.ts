@@ -8,7 +8,10 @@ import { storedProvisioning } from "../../ca/client/provisioning/early-delivery.
 import type { JoinToken } from "../../ca/client/provisioning/join-token.js";
 import { hasRoot } from "../../ca/core/bundle.js";
 import { type Certificate, decodeCertificate } from "../../ca/core/certificate.js";
-import { openDevice } from "../open.js";
+import { placeOfKey } from "../machine/key-place.js";
+import { keyNotInTpm } from "../machine/tpm-keystore.js";
+import { type OpenedDevice, openWithChoices } from "../open.js";
+import type { AgentOptions } from "../agent-interface.js";
 import { readDeviceFiles } from "../store.js";
 import { type KeyChoice, keepNewerPins, prepareFolder } from "./join-folder.js";
 import type { JoinOptions, JoinResult } from "./join-types.js";
@@ -18,20 +21,28 @@ export interface JoinSteps extends JoinOptions, KeyChoice {
   readonly passphrase: () => Promise<string>;
   /** Called with the fingerprint of recovered keys, once the device has accepted them. */
   readonly onRecovery?: (fingerprint: Uint8Array) => Promise<unknown>;
-  readonly open?: typeof openDevice;
+  /** For tests. */
+  readonly replaced?: Partial<AgentOptions>;
 }
 
 export async function joinWith(path: string, token: JoinToken, steps: JoinSteps): Promise<JoinResult> {
   const { serialNumber } = token;
   // A repetition takes no lock, so that it succeeds beside a running agent.
   const current = (await storedProvisioning(path)) && (await readDeviceFiles(path)).certificate;
-  if (current !== undefined && (await usedTokens(path, current))?.includes(tokenDigest(token)))
-    return { serialNumber, certificate: decodeCertificate(current), isChanged: false };
+  if (current !== undefined && (await usedTokens(path, current))?.includes(tokenDigest(token))) {
+    const certificate = decodeCertificate(current);
+    if (steps.tpm === true && (await placeOfKey(path, certificate.key)).place !== "tpm") throw keyNotInTpm("--tpm");
+    return { serialNumber, certificate, isChanged: false };
+  }
   const passphrase = await steps.passphrase();
   await prepareFolder(path, passphrase, token, steps);
-  const device = await (steps.open ?? openDevice)(path, passphrase, steps);
+  const device = await openWithChoices(path, passphrase, steps, steps.replaced);
   try {
+    await device.choices.beginJoin();
     return { serialNumber, certificate: await enrol(path, device, token, steps), isChanged: true };
+  } catch (error) {
+    await device.choices.failEnrolment(error, current !== undefined);
+    throw error;
   } finally {
     await device.agent.close();
   }
@@ -39,7 +50,7 @@ export async function joinWith(path: string, token: JoinToken, steps: JoinSteps)
 
 async function enrol(
   path: string,
-  { agent, keystore }: Awaited<ReturnType<typeof openDevice>>,
+  { agent, keystore }: OpenedDevice,
   token: JoinToken,
   { validators = [], signal, onRecovery }: JoinSteps,
 ): Promise<Certificate> {

@@ -7,6 +7,11 @@ import type { Certificate } from "../../ca/core/certificate.js";
 import type { OpenOptions } from "../open.js";
 
 export interface JoinOptions extends OpenOptions {
+  /**
+   * Has this and all later certificates issued for a key in the machine's TPM, which needs tpm2-tools. `DeviceTls` cannot
+   * use such a key.
+   */
+  readonly tpm?: boolean | undefined;
   /** The device's private key. A token for a listed public key needs it; by default a key is generated. */
   readonly key?: KeyObject | undefined;
   /** The type of a generated key; P-256 by default. */

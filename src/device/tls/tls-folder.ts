@@ -10,6 +10,7 @@
  * root.pem     with p256: the root alone; removed at a return to ed25519
  * tls.pem      on request: tls.crt and tls.key in one file
  * tls.p12      on request: PKCS#12 (tls-pkcs12.ts)
+ * tls.tss2     on request: a key in a TPM, encrypted for that TPM (tss2-key.ts)
  * tls.leaf.crt   on request: the device's certificate without its chain
  * tls.leaf.p12   on request: PKCS#12 with the key and that certificate alone
  * custody.grant  on request: lets a custody client act as this device (custody-grant.ts)
@@ -21,6 +22,7 @@ import { existsSync, renameSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
 
+import { DEVICE_KEY_HANDLE } from "../../attestation/client/collectors/device-key-handle.js";
 import {
   type FileAccess,
   PRIVATE_FILE,
@@ -56,6 +58,7 @@ import { setAside } from "../../base/runtime/data-folder.js";
 import { hasDeviceExtension } from "../../ca/core/x509/x509-leaf.js";
 import { pem } from "../../base/encoding/pem.js";
 import { isRetiredAuthority } from "../certificates/x509-files.js";
+import type { tss2Key } from "./tss2-key.js";
 import { HookRuns } from "./hook-runs.js";
 import { pauseSeconds, quietSeconds, sleepUntilNews, sleepWhileUnchanged, storedState } from "./check-pauses.js";
 import { clientPause, hasOverdueList, lagOf } from "./client-checks.js";
@@ -68,6 +71,7 @@ export const MODES = {
   "root.pem": PUBLIC_FILE,
   "tls.pem": PRIVATE_FILE,
   "tls.p12": PRIVATE_FILE,
+  "tls.tss2": PRIVATE_FILE,
   "tls.leaf.crt": PUBLIC_FILE,
   "tls.leaf.p12": PRIVATE_FILE,
 } as const;
@@ -91,7 +95,7 @@ export const COMBINED_PEM: TlsForm = {
 
 export interface TlsFolderOptions extends IssuerOptions {
   readonly agent: Agent;
-  readonly keystore: Pick<SealedKeystore, "privateKey"> & Partial<Pick<SealedKeystore, "find">>;
+  readonly keystore: Pick<SealedKeystore, "privateKey"> & Partial<Pick<SealedKeystore, "find" | "wrappedKey">>;
   readonly folder: string;
   /**
    * `false` is for a device that verifies no peers: it fetches no revocation list, and checks only whether it is itself
@@ -101,6 +105,8 @@ export interface TlsFolderOptions extends IssuerOptions {
   readonly forms?: readonly TlsForm[];
   /** Whether to write `tls.leaf.crt`, the certificate without its chain. Unlike `forms`, it needs no exportable key. */
   readonly leaf?: boolean | undefined;
+  /** @internal Makes `tls.tss2`. */
+  readonly tss2?: typeof tss2Key | undefined;
   /** Pin of a custody client that may use keys as this device without tls.key. Needs `keystore.find`. */
   readonly custodyClient?: Uint8Array | undefined;
   /** Shell command; SWARMKEEP_FOLDER has the folder, and SWARMKEEP_CHANGED the names of new files, if any. */
@@ -248,13 +254,15 @@ export async function writeMaterial(options: TlsFolderOptions, partial: PartialT
   const texts = { "tls.key": key, "ca.crt": ca, "tls.crt": chain, "crl.pem": crl || undefined, "root.pem": root };
   await makeFolder(folder, PUBLIC_FOLDER);
   const leaf = options.leaf === true ? leafPem(chain) : undefined;
-  const changes = await changesOf(folder, { ...texts, "tls.leaf.crt": leaf }, forms, material);
+  const tss2 = await options.tss2?.(options.keystore, chain, await readIfPresent(join(folder, "tls.tss2")));
+  const changes = await changesOf(folder, { "tls.tss2": tss2, ...texts, "tls.leaf.crt": leaf }, forms, material);
   const isReturning = root === undefined && changes.has("ca.crt") && (await hasP256Root(folder));
   const obsolete: TlsFileName[] = isReturning ? ["root.pem"] : [];
   // Remove the key file from before the device used its TPM. A tls.key that does not match belongs to the user.
   const previous = material === undefined && changes.has("tls.crt") && (await readIfPresent(join(folder, "tls.crt")));
   if (previous && (await storedPair(folder, Buffer.from(previous).toString()))) obsolete.push("tls.key");
   await applyChanges(options, changes, obsolete);
+  if (obsolete.includes("tls.key")) options.onWarning?.(keyRemoved(join(folder, "tls.key"), partial.inTpm?.code));
   await grantCustody(options, chain);
   return [...changes.keys()];
 }
@@ -332,6 +340,16 @@ async function applyChanges(
     const path = join(folder, name);
     if (before !== undefined && !(await isKept(path, before))) options.onWarning?.(ownerNotKept(path, before));
   }
+}
+
+function keyRemoved(path: string, reason: string | undefined): SwarmkeepError {
+  const place = reason === "key-in-token" ? "a token" : `the TPM, at handle:${DEVICE_KEY_HANDLE}`;
+  return new SwarmkeepError(`${path} was removed: the device's key is now in ${place}`, {
+    kind: "environment",
+    code: "tls-key-removed",
+    advice: "Programs that name this file cannot start. Give them the key as docs/devices/agent.md describes.",
+    details: { path },
+  });
 }
 
 function accessNotKept(path: string): SwarmkeepError {

@@ -10,11 +10,7 @@ import { expect } from "chai";
 import { evidenceSettings } from "../../../src/commands/attestation/evidence-options.js";
 import { type MakeEvidence, withCollateral } from "../../../src/attestation/client/collectors/collateral.js";
 import { nitroSource } from "../../../src/attestation/client/collectors/nitro.js";
-import {
-  type EvidenceSettings,
-  machineEvidence,
-  storeEvidenceSettings,
-} from "../../../src/attestation/client/collectors/settings.js";
+import { type EvidenceSettings, machineEvidence } from "../../../src/attestation/client/collectors/settings.js";
 import { type ConfigFiles, tsmSource } from "../../../src/attestation/client/collectors/tsm.js";
 import { decodeDcap } from "../../../src/attestation/evidence/dcap.js";
 import { decodeSevSnp } from "../../../src/attestation/evidence/kinds/sev-snp.js";
@@ -337,9 +333,8 @@ describe("confidential machines", () => {
       await writeFile(join(folder, "quote"), decodeDcap(intelMachine("tdx").evidence).quote);
       const collect = async (collateral?: string[]): Promise<unknown> => {
         const settings = await evidenceSettings({ collect: `cp ${folder}/quote .`, ...(collateral && { collateral }) });
-        await storeEvidenceSettings(join(folder, "evidence.json"), settings as EvidenceSettings);
         const signer = softwareIdentity(generateDeviceKey(KEY_TYPE.ed25519));
-        return (await machineEvidence(join(folder, "evidence.json"), signer, async () => NONCE)).source(NONCE);
+        return (await machineEvidence(settings as EvidenceSettings, signer, async () => NONCE, cache)).source(NONCE);
       };
       await expectFailure(collect(), "evidence-files");
       await expectFailure(collect(["pccs.example"]), "bad-collateral-address");

@@ -154,7 +154,8 @@ describe("a machine with a TPM", () => {
       const file = await readFile(join(manufacturer, "swtpm-localca-rootca-cert.pem"), "latin1");
       const root = parseSinglePem(file, "CERTIFICATE");
       mesh.appraisal = encodePolicy(policy(root));
-      await expectFailure(device.agent.enrol(), "not-attested");
+      await expectFailure(device.agent.enrol(), "evidence-option-missing");
+      expect(await device.store.attestation()).to.equal(undefined);
       const authorities = [root, machine.authority].map((one) => Buffer.from(one).toString("base64"));
       await storeEvidenceSettings(join(device.path, "evidence.json"), { ...settingsOf(machine), authorities });
       mesh.nextHead();

@@ -8,13 +8,13 @@ import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js"
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { generateDeviceKey } from "../../../src/ca/client/provisioning/identity.js";
 import { type JoinToken, decodeJoinToken, encodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
-import { DEVICE_KDF, openSealedKeystore } from "../../../src/ca/client/provisioning/keystore.js";
+import { DEVICE_KDF } from "../../../src/ca/client/provisioning/keystore.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
-import { createAgent } from "../../../src/device/agent.js";
 import { joinDevice } from "../../../src/device/joining/join.js";
 import { type JoinSteps, joinWith } from "../../../src/device/joining/join-steps.js";
-import { openDeviceStore, readDeviceFiles } from "../../../src/device/store.js";
+import { openWithChoices } from "../../../src/device/open.js";
+import { readDeviceFiles } from "../../../src/device/store.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { withoutDiskSynchronisation } from "../../savings.js";
 import { PASSPHRASE, expectFailure, makeDevice } from "../device-fixture.js";
@@ -36,17 +36,16 @@ describe("a device with a join token", () => {
   });
   after(removeScratchFolders);
 
-  async function open() {
-    const store = await openDeviceStore(path);
-    const keystore = await openSealedKeystore(store.folder, PASSPHRASE);
+  function replaced() {
     const clock = { now: () => mesh.clock.now() + 1000 * clockError, sleep: mesh.clock.sleep.bind(mesh.clock) };
-    return { keystore, agent: await createAgent({ store, keystore, transport: mesh.transport, checks, clock }) };
+    return { transport: mesh.transport, checks, clock };
   }
+  const open = () => openWithChoices(path, PASSPHRASE, {}, replaced());
   const joined = (token: JoinToken, more: Partial<JoinSteps> = {}) =>
     joinWith(path, decodeJoinToken(encodeJoinToken(token)), {
       passphrase: async () => PASSPHRASE,
       onRecovery: async () => recoveries++,
-      open,
+      replaced: replaced(),
       ...more,
     });
   const pass = (seconds: number): void => void (mesh.clock.milliseconds += 1000 * seconds);

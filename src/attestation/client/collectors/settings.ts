@@ -2,14 +2,13 @@
  * Stores how this machine collects evidence, in `evidence.json` in the device's folder. The settings are kept because
  * any certificate renewal may require new evidence.
  */
-import { dirname, join } from "node:path";
-
 import * as v from "../../../base/encoding/schema.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { DeviceIdentity } from "../../../ca/client/provisioning/identity.js";
 import { isServiceAddress, withCollateral } from "./collateral.js";
 import { commandSource } from "./command.js";
+import { checkingOptions } from "./missing-options.js";
 import { nitroSource } from "./nitro.js";
 import { softwareSource } from "./software.js";
 import { Tpm } from "./tpm.js";
@@ -50,12 +49,12 @@ export function storeEvidenceSettings(path: string, settings: EvidenceSettings):
 }
 
 /**
- * Returns the stored settings. Without a file, returns the default, which is to use the machine's TPM.
+ * Returns the stored settings, if there are any.
  * @throws SwarmkeepError `bad-evidence-settings`
  */
-async function readEvidenceSettings(path: string): Promise<EvidenceSettings> {
+export async function readEvidenceSettings(path: string): Promise<EvidenceSettings | undefined> {
   const content = await readIfPresent(path, MAXIMUM_SETTINGS);
-  return content === undefined ? { kind: "tpm2" } : decodeEvidenceSettings(content, path);
+  return content && decodeEvidenceSettings(content, path);
 }
 
 const SETTINGS = v.pipe(
@@ -92,7 +91,8 @@ export function decodeEvidenceSettings(content: Uint8Array, path: string): Evide
     new SwarmkeepError(`${path}: ${problem}`, {
       kind: "environment",
       code: "bad-evidence-settings",
-      advice: "Give the options for evidence to `swarmkeep device enroll` again, which writes the file.",
+      advice:
+        "Give the options for evidence to `swarmkeep device renew` or `swarmkeep device enroll`, which write the file.",
       details: { path },
     });
   return v.readEdited(SETTINGS, content, (problem, wrong) =>
@@ -126,32 +126,27 @@ function tpmOptions({ tcti, registers, eventLog }: EvidenceSettings): Tpm2Option
 
 export type { Activate };
 
-/** Returns the device's TPM key, or undefined if the device is not configured to have a TPM key certified. */
-export async function hardwareKey(path: string): Promise<DeviceIdentity | undefined> {
-  const { authorities, tcti } = await readEvidenceSettings(path);
-  return authorities === undefined ? undefined : Tpm.at(tcti).identity();
-}
-
 /**
- * Returns the evidence collector and hardware key that the stored settings describe.
- * @param path of the settings, which are read each time: a command may have changed them
+ * Returns the evidence collector and hardware key that the settings describe.
  * @param signer signs software evidence
+ * @param cache file for a vendor's collateral
  */
 export async function machineEvidence(
-  path: string,
+  settings: EvidenceSettings,
   signer: DeviceIdentity,
   activate: Activate,
+  cache: string,
 ): Promise<MachineEvidence> {
-  const settings = await readEvidenceSettings(path);
   const { kind, tcti, authorities, certificate } = settings;
   if (kind !== "tpm2" || authorities === undefined)
-    return { source: sourceOf(settings, signer, join(dirname(path), "collateral.cbor")) };
+    return { source: checkingOptions(settings, sourceOf(settings, signer, cache)) };
   const endorsing = {
     authorities: authorities.map(fromBase64),
     certificate: certificate === undefined ? undefined : fromBase64(certificate),
     activate,
   };
-  return { source: tpm2Source({ ...tpmOptions(settings), endorsing }), identity: await Tpm.at(tcti).identity() };
+  const source = checkingOptions(settings, tpm2Source({ ...tpmOptions(settings), endorsing }));
+  return { source, identity: await Tpm.at(tcti).identity() };
 }
 
 const fromBase64 = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "base64"));

@@ -22,6 +22,7 @@ import {
   findEndorsementKey,
   storedCertificates,
 } from "./endorsement-key.js";
+import { DEVICE_KEY_HANDLE } from "./device-key-handle.js";
 import { failedFor } from "./tpm-failures.js";
 import { OWNER_PASSWORD, TpmSession } from "./tpm-session.js";
 
@@ -29,7 +30,7 @@ import { OWNER_PASSWORD, TpmSession } from "./tpm-session.js";
  * Handles in the range for owners ("Registry of Reserved TPM 2.0 Handles and Localities"). `compat/lockable-key.ts`
  * uses one more.
  */
-const HANDLE = { attestationKey: "0x81010a7e", deviceKey: "0x81010a7f" } as const;
+const HANDLE = { attestationKey: "0x81010a7e", deviceKey: DEVICE_KEY_HANDLE } as const;
 /**
  * `noda` disables dictionary attack protection: the keys have no password, and TPMs count power cuts as failed
  * attempts.
@@ -40,6 +41,15 @@ const ATTRIBUTES = "fixedtpm|fixedparent|sensitivedataorigin|userwithauth|noda";
  * between, the values do not match the quote.
  */
 const QUOTE = { attempts: 8, milliseconds: 100 } as const;
+
+const OWNER = ["-C", "o", "-P", OWNER_PASSWORD] as const;
+
+/** Derives the parent of all keys, and returns its file. Its template is the one that TSS2 key files imply. */
+async function storageKey(session: TpmSession): Promise<string> {
+  const template = ["-G", "ecc", "-a", `${ATTRIBUTES}|restricted|decrypt`];
+  await session.load("tpm2_createprimary", ...OWNER, ...template, "-c", session.path("parent"));
+  return session.path("parent");
+}
 
 export interface AttestationKey {
   readonly handle: string;
@@ -82,16 +92,13 @@ export class Tpm {
   async #ensure(session: TpmSession, handle: string, use: "sign" | "restricted|sign"): Promise<Uint8Array> {
     const area = await session.publicArea(handle);
     if (area !== undefined) return area;
-    const [parent, key] = [session.path("parent"), session.path("key")];
-    const owner = ["-C", "o", "-P", OWNER_PASSWORD];
-    const storage = ["-G", "ecc", "-a", `${ATTRIBUTES}|restricted|decrypt`];
-    await session.load("tpm2_createprimary", ...owner, ...storage, "-c", parent);
+    const [parent, key] = [await storageKey(session), session.path("key")];
     const form = ["-G", "ecc256:ecdsa-sha256:null", "-a", `${ATTRIBUTES}|${use}`];
     const files = ["-u", session.path("key.pub"), "-r", session.path("key.priv")];
     // Create and load separately, because older TPMs lack TPM2_CreateLoaded.
     await session.load("tpm2_create", "-C", parent, ...form, ...files);
     await session.load("tpm2_load", "-C", parent, ...files, "-c", key);
-    await session.load("tpm2_evictcontrol", ...owner, "-c", key, handle);
+    await session.load("tpm2_evictcontrol", ...OWNER, "-c", key, handle);
     return session.read("key.pub");
   }
 
@@ -150,9 +157,29 @@ export class Tpm {
     }, signal);
   }
 
-  /** The device's key in this TPM. */
+  /** Returns the device's key in this TPM, and creates it if there is none. */
   async identity(): Promise<DeviceIdentity> {
-    const area = await this.#work((session) => this.#ensure(session, HANDLE.deviceKey, "sign"));
+    return this.#identityOf(await this.#work((session) => this.#ensure(session, HANDLE.deviceKey, "sign")));
+  }
+
+  /** Returns the device's key in this TPM, if there is one. */
+  async existingIdentity(): Promise<DeviceIdentity | undefined> {
+    const area = await this.#work((session) => session.publicArea(HANDLE.deviceKey));
+    return area && this.#identityOf(area);
+  }
+
+  /** Returns the device's key as TPM2B_PUBLIC and TPM2B_PRIVATE, which only this TPM can decrypt. */
+  wrappedIdentity(): Promise<{ readonly area: Uint8Array; readonly wrapped: Uint8Array }> {
+    return this.#work(async (session) => {
+      const area = await this.#ensure(session, HANDLE.deviceKey, "sign");
+      // TPM2_ObjectChangeAuth leaves the key as it is, and returns a wrapped copy with the new, equally empty password.
+      const files = ["-C", await storageKey(session), "-r", session.path("key.priv")];
+      await session.load("tpm2_changeauth", "-c", HANDLE.deviceKey, ...files, "str:");
+      return { area, wrapped: await session.read("key.priv") };
+    });
+  }
+
+  #identityOf(area: Uint8Array): DeviceIdentity {
     return {
       key: deviceKeyOf(parsePublicArea(area, "device key", "the TPM's device key").key),
       sign: (message) =>

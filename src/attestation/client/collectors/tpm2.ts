@@ -13,6 +13,7 @@ import { ENDORSEMENT_AUTHORITY } from "../../evidence/evidence.js";
 import { TPM2, encodeTpm2 } from "../../evidence/kinds/tpm2.js";
 import type { Bank } from "../../evidence/tpm/banks.js";
 import { unlessRefused } from "../../evidence/vendor-certificate.js";
+import { optionMissing } from "./missing-options.js";
 import { type AttestationKey, Tpm } from "./tpm.js";
 import type { EvidenceSource } from "../evidence-source.js";
 
@@ -64,8 +65,8 @@ export interface Tpm2Options {
 
 /**
  * Reads the firmware's event log, or returns null if there is none. Evidence without a needed log gets a negative
- * verdict, which may put the device on hold. So if the policy needs the log and it exists but cannot be sent, this
- * throws instead.
+ * verdict, which may put the device on hold. So if the policy needs the log and it cannot be sent, this throws
+ * instead.
  */
 async function readEventLog(path: string, isNeeded: boolean): Promise<Uint8Array | null> {
   const unusable = (problem: string, cause?: unknown): null => {
@@ -85,6 +86,8 @@ async function readEventLog(path: string, isNeeded: boolean): Promise<Uint8Array
     if (hasCode(error, "file-too-large")) return unusable(`is above the limit of ${MAXIMUM_EVENT_LOG} bytes`);
     const cause = error instanceof SwarmkeepError ? error.cause : error;
     const isAbsent = systemCode(cause) === "ENOENT" && path === EVENT_LOG;
+    if (isAbsent && isNeeded)
+      throw optionMissing(`the policy needs the firmware's log, but there is no ${path}`, "--event-log <file>");
     return isAbsent ? null : unusable(`cannot be read (${systemCode(cause)})`, cause);
   }
   return log.length === 0 ? null : log;
@@ -110,7 +113,7 @@ async function readImageSignature(
 
 /**
  * Returns an evidence source that obtains quotes from a TPM 2.0.
- * @throws SwarmkeepError `event-log-unusable`, those of `Tpm`, and those of the activation
+ * @throws SwarmkeepError `event-log-unusable`, `evidence-option-missing`, those of `Tpm`, and those of the activation
  */
 export function tpm2Source(options: Tpm2Options = {}): EvidenceSource {
   const { tpm = Tpm.at(), hasEventLog = true, endorsing } = options;

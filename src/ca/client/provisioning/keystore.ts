@@ -30,6 +30,10 @@ export interface DeviceKeystore {
   readonly preSharedKey: Uint8Array | undefined;
   /** A key in a PKCS#11 token. If there is one, every certificate is for it. */
   readonly tokenKey?: DeviceIdentity | undefined;
+  /** Returns the key in the device's TPM if every certificate has to be for it, and creates it if the TPM has none. */
+  tpmKey?(): Promise<DeviceIdentity | undefined>;
+  /** Returns TPM2B_PUBLIC and TPM2B_PRIVATE of a key in the TPM; undefined for any other key. */
+  wrappedKey?(key: DeviceKey): Promise<{ readonly area: Uint8Array; readonly wrapped: Uint8Array } | undefined>;
   /** The unused code of a device that has made its key at first boot. */
   code?(): Promise<string | undefined>;
   /** Replaces or erases the first-boot code. Implement it together with `code`. */
@@ -202,7 +206,7 @@ export async function openSealedKeystore(folder: DataFolder, passphrase: string)
     tokenKey !== undefined && !hasSecret
       ? { identity: tokenKey }
       : opened(await unsealSecret(sealer, (name) => folder.file(name)));
-  const pathOf = (key: DeviceKey): string => folder.file(FILE.keys, `${fingerprint(key)}.sealed`);
+  const pathOf = (key: DeviceKey): string => folder.file(...sealedKeyFile(key));
 
   const add = async (privateKey: KeyObject): Promise<DeviceIdentity> => {
     if (tokenKey !== undefined) throw keyInToken(tokenKey);
@@ -337,8 +341,9 @@ function keyMissing(path: string): SwarmkeepError {
   });
 }
 
-function fingerprint(key: DeviceKey): string {
-  return bytesToHex(sha256(Uint8Array.of(key.type, ...key.bytes)).subarray(0, 16));
+/** Returns the path, below the device's folder, of a key other than the identity key. */
+export function sealedKeyFile(key: DeviceKey): readonly [string, string] {
+  return [FILE.keys, `${bytesToHex(sha256(Uint8Array.of(key.type, ...key.bytes)).subarray(0, 16))}.sealed`];
 }
 
 /**

@@ -22,7 +22,9 @@ export function rememberTokenKey(folder: DataFolder, { place, key }: KeyInToken)
 }
 
 /** Returns the key that the folder names, if any. @throws SwarmkeepError `folder-damaged` */
-export async function storedTokenKey(folder: DataFolder): Promise<(KeyInToken & DeviceIdentity) | undefined> {
+export async function storedTokenKey(
+  folder: Pick<DataFolder, "file">,
+): Promise<(KeyInToken & DeviceIdentity) | undefined> {
   const content = await readIfPresent(folder.file(TOKEN_FILE), 16_384);
   if (content === undefined) return undefined;
   const { place, name } = parseTokenFile(content, folder.file(TOKEN_FILE));
@@ -41,8 +43,13 @@ function otherKey({ token, key }: TokenKeyLocation): SwarmkeepError {
   });
 }
 
-export function keyInToken({ place }: KeyInToken): SwarmkeepError {
-  const uri = `pkcs11:token=${encodeURIComponent(place.token)};object=${encodeURIComponent(place.key)};type=private`;
+/** Returns the key's name for TLS software (RFC 7512). */
+export function tokenKeyUri({ place }: KeyInToken): string {
+  return `pkcs11:token=${encodeURIComponent(place.token)};object=${encodeURIComponent(place.key)};type=private`;
+}
+
+export function keyInToken(inToken: KeyInToken): SwarmkeepError {
+  const uri = tokenKeyUri(inToken);
   return new SwarmkeepError("this device's key is in a token, and can be neither exported nor replaced by a file", {
     kind: "usage",
     code: "key-in-token",
