@@ -2,6 +2,7 @@
 import { RELEASES, releaseOf } from "../ledger/compat/release.js";
 import { FROST_KIND } from "../committee/core/member-messages.js";
 import { type PostEvery, postingOn } from "../committee/client/running-costs.js";
+import { listingHeaders } from "../ca/core/listing-news.js";
 import { firstKeptPeriod } from "../ca/core/issuance-rules.js";
 import { AcmeService } from "../acme/node/service.js";
 import { AcmeRecords } from "../acme/node/records/index.js";
@@ -185,7 +186,10 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
       ...deviceRoutes(member, {
         ...forDevices,
         operatorName: await readOperatorName(folder.path),
-        newsFor: (index) => policyHeaders(policyNewsFor(projection, index, nowSeconds())),
+        newsFor: (index) => ({
+          ...policyHeaders(policyNewsFor(projection, index, nowSeconds())),
+          ...listingHeaders(projection.bitmap, index),
+        }),
       }),
       ...estRegistrarRoutes(est, { projection, limited: member.limited }),
       est.firstBootBatches.listRoute(member.limited, () => replication.expectReady()),

@@ -1,5 +1,5 @@
 /** Scenario: a device has certificate and shards only while its machine boots what the policy of its fleet approves. */
-import { readdir } from "node:fs/promises";
+import { readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -11,12 +11,16 @@ import { evidenceKind } from "../../src/attestation/evidence/kinds.js";
 import { decodePolicy, encodePolicy } from "../../src/attestation/evidence/policy.js";
 import { policyWith } from "../../src/attestation/evidence/policy-making.js";
 import { withSender } from "../../src/committee/client/ledger.js";
+import { pem } from "../../src/base/encoding/pem.js";
+import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
+import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
+import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { expectFailure } from "../device/device-fixture.js";
 import { untilBatchAfter } from "./attestation-log.js";
-import { type Device, type Fleet, OfflineVerifier, makeFleet, openFrom, untilRead } from "./devices.js";
+import { type Device, type Fleet, OfflineVerifier, SCOPE, makeFleet, openFrom, untilRead } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
-import { succeed } from "./processes.js";
+import { command, succeed } from "./processes.js";
 import { PASSPHRASE, eventually } from "./waiting.js";
 
 describe("a fleet with an appraisal policy", () => {
@@ -26,9 +30,9 @@ describe("a fleet with an appraisal policy", () => {
   let machine: DemoMachine;
   tellLogsOnFailure(() => mesh);
 
-  async function setPolicy(policy: Uint8Array): Promise<void> {
+  async function setPolicy(policy: Uint8Array, fleetId = fleet.fleetId): Promise<void> {
     const receipt = await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
-      setAppraisalPolicy(mesh.ledger, sender, fleet.fleetId, policy),
+      setAppraisalPolicy(mesh.ledger, sender, fleetId, policy),
     );
     await untilRead(mesh, receipt?.blockNumber ?? 0);
   }
@@ -91,5 +95,59 @@ describe("a fleet with an appraisal policy", () => {
     await succeed(["device", "run", "--once", "--data", device.path, "--out", join(mesh.folder, "attested-tls")]);
     const key = machine.settings.kind === "tpm2" ? [] : ["tls.key"];
     expect(await readdir(join(mesh.folder, "attested-tls"))).to.have.members(["ca.crt", "crl.pem", "tls.crt", ...key]);
+  });
+
+  it("lets a token join after a missing option, holds the device after a changed boot, and explains each hold", async () => {
+    const file = (name: string): string => join(mesh.folder, `joining-${name}`);
+    const asRegistrar = (...words: string[]): Promise<string> => succeed([...words, `--data=${file("registrar")}`]);
+    await (await createRegistrarFolder(file("registrar"), PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
+    await writeAccountKeystore(file("registrar/account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
+    await writeFile(file("list"), "serial\nkiosk-1\n");
+    const list = [`--inventory=${file("list")}`, `--out=${file("tokens")}`, `--scope=${SCOPE}`];
+    const added = JSON.parse(await asRegistrar("fleet", "add", "kiosks", ...list, "--json"));
+    await setPolicy(machine.policy, BigInt(added.fleet));
+    await machine.boot("good");
+    const { tcti = `device:${file("no-tpm")}`, authorities: [authority] = [], files = [] } = machine.settings;
+    if (authority) await writeFile(file("ca"), pem("CERTIFICATE", Buffer.from(authority, "base64")));
+    const option = authority ? ["--endorsement-authority", file("ca")] : ["--file", ...files];
+    const onDevice = (...words: string[]) =>
+      command([...words, `--data=${file("device")}`], { TPM2TOOLS_TCTI: tcti }).ended;
+    const joinWords = ["device", "join", `--token-file=${file("tokens")}`];
+    const runOnce = ["device", "run", "--once", `--out=${file("tls")}`];
+    const untilCause = (cause: string | undefined): Promise<unknown> =>
+      eventually(`the device is listed for ${cause}`, async () => {
+        const { listing } = JSON.parse((await onDevice("device", "show", "--json")).stdout);
+        return listing?.cause === cause || undefined;
+      });
+
+    expect((await onDevice(...joinWords)).stderr)
+      .to.contain(option[0])
+      .and.to.contain("(evidence-option-missing)");
+    expect(await onDevice(...joinWords, ...option)).to.include({ code: 0, stderr: "" });
+
+    await machine.boot("changed");
+    // The kernel's boot id cannot be changed, so the stored one is.
+    const bootFile = file("device/boot.json");
+    await writeFile(
+      bootFile,
+      JSON.stringify({ ...JSON.parse(await readFile(bootFile, "utf8")), attested: "earlier", waiting: undefined }),
+    );
+    await eventually(
+      "the device attests",
+      async () => (await onDevice(...runOnce)).stderr.includes("(not-attested)") || undefined,
+    );
+    await untilCause("attestation-failed");
+    expect((await onDevice("doctor")).stdout).to.match(
+      /failed its attestation .* the measurement (pcr4|\S+boot-loader)[^]+Boot the approved/,
+    );
+
+    await asRegistrar("revoke", "--hold", "--device=kiosk-1");
+    await untilCause("registrar");
+    const [, release = ""] = /`swarmkeep (revoke --release .*?)`/.exec((await onDevice("doctor")).stdout) ?? [];
+    await asRegistrar(...release.split(" "));
+    await untilCause("attestation-failed");
+    await machine.boot("good");
+    expect((await onDevice(...runOnce)).stderr).to.contain("(on-hold)");
+    await untilCause(undefined);
   });
 });

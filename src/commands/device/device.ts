@@ -1,47 +1,34 @@
 /** `device` commands, for the owner of a device. The work is done in src/device/mesh. */
-import { join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
-import { decodeCertificate, type Certificate } from "../../ca/core/certificate.js";
+import type { Certificate } from "../../ca/core/certificate.js";
 import { keepRunning } from "../../device/keep-running.js";
 import { runOnce } from "../../device/run-once.js";
-import { decodeCommitteeList } from "../../ca/core/committee-list.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../../ca/core/x509/csr-proofs.js";
 import { pem } from "../../base/encoding/pem.js";
 import { deviceName, meshLabel } from "../../base/encoding/x509/x509-names.js";
-import { decodeBundle } from "../../ca/core/bundle.js";
 import { CHALLENGE_LENGTH } from "../../ca/core/presentation.js";
 import { finalEnrolment } from "../../ca/client/provisioning/early-delivery.js";
-import { keyTypeName } from "../../ca/client/provisioning/provisioning.js";
-import { jointFiles, readCopy, summaryOf } from "../../device/shards/joint/files.js";
-import { EXCLUSION_FILE, recordedExclusion } from "../../device/shards/shard-exclusion.js";
-import { currentRoot } from "../../ca/client/roots/device-roots.js";
-import { readDeviceFiles } from "../../device/store.js";
 import { checkIssuerFolders } from "../../device/tls/issuer-folders.js";
 import type { TlsFolderEvent } from "../../device/tls/tls-folder.js";
-import { PUBLIC_FILE, readIfPresent } from "../../base/runtime/atomic-file.js";
+import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { limitYoungGeneration } from "../../base/runtime/memory.js";
-import { when } from "../../base/statements/time.js";
 import { checkedScope } from "../../base/runtime/option-values.js";
-import { derOfPem, earlierChainEnd } from "../../device/certificates/x509-files.js";
-import { decodeDrlProof } from "../../ca/core/drl.js";
 import {
   type CommandContext,
   action,
   asSwarmkeepError,
-  describe,
   parseHex,
   readInput,
   renderError,
   warningsOf,
 } from "../../terminal/command.js";
-import { describeCertificate, describeHead, describeX509 } from "../shared/describe-objects.js";
 import { collectValidator, parseReason } from "../shared/options.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
-import { commandTrust, fingerprintOption, nowSeconds, parseFingerprint, readObject } from "../shared/trust.js";
+import { commandTrust, fingerprintOption, parseFingerprint, readObject } from "../shared/trust.js";
 import { onceRegistered, registerCertificateCommands, report } from "./certificates.js";
 import { interruptible, withDevice } from "./with-device.js";
 import { registerCoap } from "./coap.js";
@@ -57,9 +44,9 @@ import {
   withAnnounceOptions,
   withDiscoverOption,
 } from "./nearby.js";
+import type { ShowOptions } from "./show.js";
 import { vouchingOf } from "./vouching.js";
-import { standingOf } from "./standing.js";
-import { type WithShards, jointFields, registerShardCommands } from "../shards/device.js";
+import { type WithShards, registerShardCommands } from "../shards/device.js";
 import { registerSealingCommands } from "../sealing/device.js";
 import type { SealingShards } from "../../device/sealing.js";
 import { type GraceOption, graceOf, graceOption } from "../certificates/grace-option.js";
@@ -126,9 +113,11 @@ export function register(group: Command): void {
 
   group
     .command("show")
-    .description("show this device, its certificate, and whether it is revoked; needs no passphrase")
+    .description(
+      "show this device, its certificate, where its key is, and whether and why it is revoked or held; needs no passphrase",
+    )
     .option("--offline", "do not ask the validators, which takes up to 2 s without a network")
-    .action(action(show));
+    .action(action(async (context, options: ShowOptions) => (await import("./show.js")).show(context, options)));
 
   withDiscoverOption(group.command("prove"))
     .description("answer a challenge with a presentation")
@@ -282,47 +271,6 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
       await server?.close();
     }
   });
-}
-
-async function show(context: CommandContext, { offline }: { readonly offline?: boolean }): Promise<void> {
-  const folder = context.dataFolder("device");
-  const { provisioning, bundle, certificate, x509, proof, pendingRequest } = await readDeviceFiles(folder);
-  const standard = x509 === undefined ? undefined : derOfPem(x509);
-  const chain = await readIfPresent(join(folder, "chain.pem"));
-  const chainEnd = chain && earlierChainEnd(chain);
-  const { index, meshId, scope, joinMethod, rootFingerprint, enrolment } = provisioning;
-  const current = certificate === undefined ? undefined : decodeCertificate(certificate);
-  const list = bundle === undefined ? undefined : decodeBundle(bundle).committeeList;
-  const committee = list === undefined ? undefined : decodeCommitteeList(list);
-  const exclusion = await recordedExclusion(join(folder, EXCLUSION_FILE));
-  const joint = await readCopy(jointFiles({ file: (...names) => join(folder, ...names) }));
-  const state = current === undefined ? "not enrolled" : current.expires > nowSeconds() ? "certified" : "expired";
-  const { listed, checked } = await standingOf(context, index, offline !== true && bundle !== undefined);
-  const fields = {
-    folder,
-    index,
-    state: exclusion === "revoked" ? exclusion : (listed ?? state),
-    chainNotAfter: chainEnd === undefined ? undefined : when(chainEnd),
-    revocationChecked: checked === undefined ? "not now" : when(checked),
-    exclusion,
-    jointShards: joint && { version: joint.claims.version, ...jointFields(summaryOf(joint)) },
-    meshId,
-    rootFingerprint,
-    currentRoot: bundle && currentRoot(bundle),
-    scope,
-    joinMethod,
-    identityKey: { type: keyTypeName(enrolment.key), publicKey: enrolment.key.bytes },
-    certificate: current === undefined ? undefined : describeCertificate(current),
-    x509: standard && { file: join(folder, "certificate.pem"), ...describeX509(standard) },
-    stapledHead: proof === undefined ? undefined : describeHead(decodeDrlProof(proof).head),
-    committee:
-      committee === undefined
-        ? undefined
-        : { generation: committee.generation, epoch: committee.epoch, validators: committee.members.length },
-    unfinished:
-      pendingRequest && `${pendingRequest.kind}, certificate ${pendingRequest.k} of period ${pendingRequest.period}`,
-  };
-  context.print(fields, describe(fields));
 }
 
 async function prove(context: CommandContext, options: ProveOptions, text?: string): Promise<void> {

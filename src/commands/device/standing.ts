@@ -11,7 +11,7 @@ import { checkNotRevoked, decodeDrlProof } from "../../ca/core/drl.js";
 import { fetchNewestProof } from "../certificates/fetch-proof.js";
 
 /** Total timeout for all validators, so that the command finishes quickly on a device without a network. */
-const WAIT_MILLISECONDS = 2_000;
+export const WAIT_MILLISECONDS = 2_000;
 
 export interface Standing {
   readonly listed: "revoked" | "revoked or held" | undefined;

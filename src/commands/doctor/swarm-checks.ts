@@ -25,6 +25,10 @@ import {
   describeCondition,
   isWell,
 } from "../../committee/core/condition.js";
+import type { DeviceKey } from "../../base/encoding/cose-key.js";
+import { choicesIn, placeOfKey } from "../../device/machine/key-place.js";
+import { findInTpm } from "../../device/machine/tpm-keystore.js";
+import { listingReason } from "../device/listing-reason.js";
 import { loadChecks } from "../../device/open.js";
 import { fetchFromAny, nowSeconds } from "../shared/trust.js";
 import { type Finding, attempt, expiry, ok, problem, warning, timeLeft } from "./finding.js";
@@ -101,7 +105,7 @@ export async function checkDevice(path: string): Promise<Finding[]> {
   if (certificate === undefined) {
     findings.push(warning("certificate", "the device has no certificate", "Run `swarmkeep device enroll`."));
   } else {
-    const { notBefore, expires } = decodeCertificate(certificate);
+    const { notBefore, expires, key } = decodeCertificate(certificate);
     const remedy = "Run `swarmkeep device renew`, or `device enroll` if that is refused; `device run` renews in time.";
     findings.push(
       expiry(
@@ -109,6 +113,7 @@ export async function checkDevice(path: string): Promise<Finding[]> {
         nowSeconds(),
         remedy,
       ),
+      ...(await attempt("device-keys", () => tpmFindings(path, key))),
     );
   }
   let trust: MeshTrust | undefined;
@@ -138,7 +143,7 @@ export async function checkDevice(path: string): Promise<Finding[]> {
   };
   return [
     ...findings,
-    await fetchProof(setting, index, COSE_ALG.bls).then((proof) => standingOf(proof, index), noProof),
+    await fetchProof(setting, index, COSE_ALG.bls).then((proof) => standingOf(proof, path, setting), noProof),
   ];
 }
 
@@ -164,17 +169,26 @@ function reachFinding(endpoints: readonly string[], answering: readonly string[]
   );
 }
 
-function standingOf(proof: Uint8Array, index: number): Finding {
+async function standingOf(
+  proof: Uint8Array,
+  path: string,
+  { index, endpoints }: { readonly index: number; readonly endpoints: readonly string[] },
+): Promise<Finding> {
   try {
     checkNotRevoked(decodeDrlProof(proof), index);
     return ok("registration", `device ${index} is not revoked`);
   } catch {
-    return problem(
-      "registration",
-      `device ${index} is revoked or held`,
-      "Ask its registrar to release a hold. A revocation is final: the device has to be registered anew.",
-    );
+    const { reason, remedy } = await listingReason(path, index, endpoints);
+    return problem("registration", `device ${index} ${reason}`, remedy);
   }
+}
+
+/** Asks the TPM for the certified key, since the agent notices a cleared TPM only at its next renewal. */
+async function tpmFindings(path: string, key: DeviceKey): Promise<Finding[]> {
+  const { place, name } = await placeOfKey(path, key);
+  if (place !== "tpm") return [];
+  await findInTpm(choicesIn(path), key);
+  return [ok("device-keys", `the TPM has the device's key, at ${name}`)];
 }
 
 function noProof(error: unknown): Finding {

@@ -1,0 +1,25 @@
+/** The header in which members tell a device why the revocation list names it (docs/protocol/agent.md, section 6). */
+
+export const LISTING_HEADER = "swarmkeep-listed";
+
+/** If several apply, the header has the first. */
+export const LISTINGS = ["revoked", "registrar", "attestation"] as const;
+export type Listing = (typeof LISTINGS)[number];
+
+interface Bitmap {
+  isRevoked(index: number): boolean;
+  isBarred(index: number): boolean;
+  isUnattested(index: number): boolean;
+}
+
+/** Returns no header for a device in good standing. */
+export function listingHeaders(bitmap: Bitmap, index: number): Record<string, string> {
+  const applies = [bitmap.isRevoked(index), bitmap.isBarred(index), bitmap.isUnattested(index)];
+  const listing = LISTINGS[applies.indexOf(true)];
+  return listing === undefined ? {} : { [LISTING_HEADER]: listing };
+}
+
+/** Returns undefined for a missing or invalid header. */
+export function listingIn(headers: Readonly<Record<string, unknown>> | undefined): Listing | undefined {
+  return LISTINGS.find((listing) => listing === headers?.[LISTING_HEADER]);
+}
