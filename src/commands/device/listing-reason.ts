@@ -3,6 +3,7 @@ import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { ENDORSEMENT_AUTHORITY } from "../../attestation/evidence/evidence.js";
 import { verdictInWords } from "../../attestation/evidence/words.js";
 import { answerFrom } from "../../base/net/unverified.js";
 import { readIfPresent } from "../../base/runtime/atomic-file.js";
@@ -52,7 +53,9 @@ export async function listingReason(path: string, index: number, endpoints: read
     return {
       cause: "attestation-failed",
       reason: `is held since it failed its attestation of ${when(record.issued)}: ${visibleText(verdictInWords(record))}`,
-      remedy: `Boot the approved software, or have the registrar add the new one to the policy. Then ${ATTEST_AGAIN}`,
+      remedy: lacksOption(record)
+        ? "Stop the agent, and run `swarmkeep device renew --watch` with the options for evidence that `swarmkeep device renew` names."
+        : `Boot the approved software, or have the registrar add the new one to the policy. Then ${ATTEST_AGAIN}`,
     };
   }
   if (record === undefined ? listing !== undefined : record.expires <= nowSeconds()) {
@@ -80,7 +83,14 @@ export async function listingReason(path: string, index: number, endpoints: read
   };
 }
 
-/** Returns what most of the answering validators say. Those before 0.7.0 say nothing. */
+/** Returns whether the evidence has failed for its kind or a missing endorsement, and not for the machine's software. */
+function lacksOption({ reason, detail }: AttestationRecord): boolean {
+  return (
+    reason === ATTESTATION_REASON.kind || (reason === ATTESTATION_REASON.missing && detail === ENDORSEMENT_AUTHORITY)
+  );
+}
+
+/** Returns what most of the answering validators say, if any of them gives a reason. */
 async function askListing(index: number, endpoints: readonly string[]): Promise<Listing | undefined> {
   const request = { path: proofPath(index, COSE_ALG.bls), signal: AbortSignal.timeout(WAIT_MILLISECONDS) };
   const answers = await Promise.allSettled(endpoints.map((endpoint) => answerFrom(endpoint, request)));

@@ -101,8 +101,8 @@ async function chosenChain(options: ActivationOptions, time: number): Promise<re
   }
   if (chains.some((chain) => chain.findLastIndex(isGiven) > 0)) {
     throw optionMissing(
-      "the given certificates do not lead from this TPM to a CA that the policy names",
-      "--endorsement-authority <file...> with all certificates up to that CA",
+      "the given certificates do not lead from its TPM to a CA that the policy names",
+      "--endorsement-authority <file...> with further certificates",
     );
   }
   throw new SwarmkeepError(

@@ -7,8 +7,8 @@ import { X509Certificate } from "node:crypto";
 import { DER, DerReader, der, derInteger, derOid, derSequence } from "../../base/encoding/der.js";
 import { pem } from "../../base/encoding/pem.js";
 import { readSubjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
+import type { DeviceKeystore } from "../../ca/client/provisioning/keystore.js";
 import { keyNotInTpm } from "../machine/tpm-keystore.js";
-import type { TlsFolderOptions } from "./tls-folder.js";
 
 const LOADABLE_KEY = "2.23.133.10.1.3";
 /** TPM_RH_OWNER as the parent stands for the standard storage key of that hierarchy. */
@@ -20,7 +20,7 @@ const OWNER_HIERARCHY = Uint8Array.of(0x40, 0, 0, 1);
  * @throws SwarmkeepError `key-not-in-tpm`, and the errors of the TPM
  */
 export async function tss2Key(
-  keystore: TlsFolderOptions["keystore"],
+  keystore: Pick<DeviceKeystore, "wrappedKey">,
   chain: string,
   known: Uint8Array | undefined,
 ): Promise<string> {

@@ -177,6 +177,7 @@ describe("a fleet of machines with TPMs", () => {
     const unreadable = source({ eventLog: machine.path("none") });
     expect((await claims(unreadable, policyOf({ pcr0: NONCE }))).boot).to.equal(undefined);
     await expectFailure(claims(unreadable, policyOf({ secureBoot: Uint8Array.of(1) })), "event-log-unusable");
+    await expectFailure(claims(source(), policyOf({ secureBoot: Uint8Array.of(1) })), "evidence-option-missing");
     const endless = source({ eventLog: "/dev/zero" });
     await expectFailure(claims(endless, policyOf({ secureBoot: Uint8Array.of(1) })), "event-log-unusable");
   });

@@ -30,7 +30,7 @@ describe("a device's options for evidence", () => {
     for (const options of [[], ["--evidence", "nitro"], ["--evidence", "tdx"], ["--file", other]]) {
       const failed = await machine.join(...options);
       expectSentence(failed, "usage", "evidence-option-missing");
-      expect(failed.stderr).to.contain(`it needs --evidence software --file ${kernel}`);
+      expect(failed.stderr).to.contain(`needs --evidence software --file ${kernel}`);
     }
     expectSentence(await machine.swarmkeep("device", "enroll"), "usage", "evidence-option-missing");
     expectSentence(await machine.runOnce(), "usage", "evidence-option-missing");

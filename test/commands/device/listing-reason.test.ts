@@ -19,6 +19,13 @@ import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { listingReason } from "../../../src/commands/device/listing-reason.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 
+const VERDICTS = {
+  failed: { reason: ATTESTATION_REASON.measurement, detail: "pcr4" },
+  unendorsed: { reason: ATTESTATION_REASON.missing, detail: "endorsementAuthority" },
+  expired: { reason: ATTESTATION_REASON.accepted, detail: "" },
+  passed: { reason: ATTESTATION_REASON.accepted, detail: "" },
+} as const;
+
 describe("the reason why a device is listed", () => {
   const privateKey = generateDeviceKey(KEY_TYPE.p256);
   let server: RunningServer;
@@ -41,14 +48,11 @@ describe("the reason why a device is listed", () => {
   });
 
   /** @param listings none for members of 0.6.0 */
-  async function reasonOf(listings: readonly Listing[], last?: "failed" | "expired" | "passed", fleetPolicy = "00") {
+  async function reasonOf(listings: readonly Listing[], last?: keyof typeof VERDICTS, fleetPolicy = "00") {
     ledger = listings;
     const [path, hash] = [await scratchFolder(), new Uint8Array(32)];
     const issued = Math.floor(Date.now() / 1_000) - (last === "expired" ? 7_200 : 0);
-    const verdict =
-      last === "failed"
-        ? { reason: ATTESTATION_REASON.measurement, detail: "pcr4" }
-        : { reason: ATTESTATION_REASON.accepted, detail: "" };
+    const verdict = VERDICTS[last ?? "passed"];
     const subject = { generation: 1, index: 257, key: softwareIdentity(privateKey).key, kind: 1 };
     const payload = attestationPayload({
       ...subject,
@@ -71,6 +75,10 @@ describe("the reason why a device is listed", () => {
       expect([cause, remedy.includes("device renew --watch")]).to.deep.equal(["deadline-missed", true]);
     }
     expect((await reasonOf(["attestation"], "passed")).cause).to.equal("awaits-release");
+  });
+
+  it("advises options instead of other software after evidence without an endorsement", async () => {
+    expect((await reasonOf(["attestation"], "unendorsed")).remedy).to.contain("options for evidence");
   });
 
   it("names a revocation or a registrar's hold first, since no attestation ends them", async () => {

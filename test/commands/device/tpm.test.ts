@@ -81,7 +81,7 @@ withTool("swtpm", "a device with a TPM", () =>
       trustManufacturer();
       const failed = await machine.join();
       expectSentence(failed, "usage", "evidence-option-missing");
-      expect(failed.stderr).to.contain("it needs --endorsement-authority <file>");
+      expect(failed.stderr).to.contain("needs --endorsement-authority <file>");
       expect(machine.hasSentEvidence).to.equal(false);
       await succeeded(machine.join(...authority));
       await expectKeyInTpm();

@@ -8,7 +8,6 @@ import { ENDORSEMENT_AUTHORITY } from "../../evidence/evidence.js";
 import type { AttestationPolicy } from "../../evidence/policy.js";
 import { kindName } from "../../evidence/words.js";
 import type { EvidenceSource } from "../evidence-source.js";
-import type { EvidenceSettings } from "./settings.js";
 
 /** For each kind of evidence that has one, the collector on this machine. */
 export const COLLECTORS = {
@@ -19,11 +18,18 @@ export const COLLECTORS = {
   software: "software",
 } as const;
 
+/** The settings that decide what evidence shows. */
+interface Collecting {
+  readonly kind: (typeof COLLECTORS)[keyof typeof COLLECTORS] | "command";
+  readonly authorities?: readonly string[];
+  readonly files?: readonly string[];
+}
+
 /** Most files that an error names. */
 const NAMED_FILES = 4;
 
 /** Returns a source that fails with `evidence-option-missing` if the settings cannot satisfy the policy. */
-export function checkingOptions(settings: EvidenceSettings, source: EvidenceSource): EvidenceSource {
+export function checkingOptions(settings: Collecting, source: EvidenceSource): EvidenceSource {
   return async (nonce, signal, policy) => {
     if (policy === undefined) return source(nonce, signal);
     // Only their evidence shows which kind a command or the kernel collects.
@@ -36,12 +42,12 @@ export function checkingOptions(settings: EvidenceSettings, source: EvidenceSour
   };
 }
 
-function collectorOf(kind: string): EvidenceSettings["kind"] | undefined {
+function collectorOf(kind: string): Collecting["kind"] | undefined {
   return COLLECTORS[kind as keyof typeof COLLECTORS];
 }
 
 function expectOptions(
-  { kind: collector, authorities, files }: EvidenceSettings,
+  { kind: collector, authorities, files }: Collecting,
   kind: string,
   policy: AttestationPolicy,
 ): void {
@@ -49,16 +55,13 @@ function expectOptions(
   const names = measurementsOf(policy, kind);
   if (collector === "tpm2" && authorities === undefined && names.includes(ENDORSEMENT_AUTHORITY)) {
     throw optionMissing(
-      "the policy names a TPM manufacturer's CA, but this device lacks its certificate",
+      "the policy names a TPM manufacturer's CA, whose certificate it lacks",
       "--endorsement-authority <file>",
     );
   }
   const unmeasured = collector === "software" ? names.filter((name) => !files?.includes(name)) : [];
   if (unmeasured[0] !== undefined)
-    throw optionMissing(
-      `the policy lists ${unmeasured[0]}, which this device does not measure`,
-      optionsFor(policy, kind),
-    );
+    throw optionMissing(`the policy lists ${unmeasured[0]}, which it does not measure`, optionsFor(policy, kind));
 }
 
 function measurementsOf({ kinds }: AttestationPolicy, kind: string): string[] {
@@ -76,14 +79,14 @@ function optionsFor(policy: AttestationPolicy, kind: string): string {
 function otherKind(collected: string, policy: AttestationPolicy): SwarmkeepError {
   const kinds = policy.kinds.map(({ kind }) => kindName(kind));
   return optionMissing(
-    `the policy accepts evidence of the kind ${kinds.join(" or ")}, but this device collects ${collected}`,
+    `the policy accepts evidence of the kind ${kinds.join(" or ")}, but it collects ${collected}`,
     [...new Set(kinds.map((kind) => optionsFor(policy, kind)))].join(" or "),
   );
 }
 
 /** @param option the words to add to the command */
 export function optionMissing(problem: string, option: string): SwarmkeepError {
-  return new SwarmkeepError(`${problem}; it needs ${option}`, {
+  return new SwarmkeepError(`this device needs ${option} to attest: ${problem}`, {
     kind: "usage",
     code: "evidence-option-missing",
     advice:

@@ -65,8 +65,8 @@ export interface Tpm2Options {
 
 /**
  * Reads the firmware's event log, or returns null if there is none. Evidence without a needed log gets a negative
- * verdict, which may put the device on hold. So if the policy needs the log and it cannot be sent, this throws
- * instead.
+ * verdict, which may put the device on hold. So if the policy needs the log and it exists but cannot be sent, this
+ * throws instead.
  */
 async function readEventLog(path: string, isNeeded: boolean): Promise<Uint8Array | null> {
   const unusable = (problem: string, cause?: unknown): null => {
@@ -86,8 +86,6 @@ async function readEventLog(path: string, isNeeded: boolean): Promise<Uint8Array
     if (hasCode(error, "file-too-large")) return unusable(`is above the limit of ${MAXIMUM_EVENT_LOG} bytes`);
     const cause = error instanceof SwarmkeepError ? error.cause : error;
     const isAbsent = systemCode(cause) === "ENOENT" && path === EVENT_LOG;
-    if (isAbsent && isNeeded)
-      throw optionMissing(`the policy needs the firmware's log, but there is no ${path}`, "--event-log <file>");
     return isAbsent ? null : unusable(`cannot be read (${systemCode(cause)})`, cause);
   }
   return log.length === 0 ? null : log;
@@ -143,6 +141,8 @@ export function tpm2Source(options: Tpm2Options = {}): EvidenceSource {
     const registers = new Map(numbers.map((number, at) => [number, quoted.registers[at] as Uint8Array]));
     const isDecisive = listed("secureBoot").length > 0 || registersRead(rules).length > 0;
     const log = path === undefined ? null : await readEventLog(path, isDecisive);
+    if (log === null && isDecisive)
+      throw optionMissing("the policy needs the firmware's log, which it has not found", "--event-log <file>");
     const systemdLog = await readOfSystemd(runFolder, SYSTEMD.log);
     const eventLog = log && eventLogToSend({ log, bank, registers, systemdLog, needsLog });
     const imageSignature = needsImageSignature
