@@ -105,7 +105,7 @@ describe("a fleet with an appraisal policy", () => {
     await writeFile(file("list"), "serial\nkiosk-1\n");
     const list = [`--inventory=${file("list")}`, `--out=${file("tokens")}`, `--scope=${SCOPE}`];
     const added = JSON.parse(await asRegistrar("fleet", "add", "kiosks", ...list, "--json"));
-    await setPolicy(machine.policy, BigInt(added.fleet));
+    await setPolicy(machine.policy, Number(added.fleet));
     await machine.boot("good");
     const { tcti = `device:${file("no-tpm")}`, authorities: [authority] = [], files = [] } = machine.settings;
     if (authority) await writeFile(file("ca"), pem("CERTIFICATE", Buffer.from(authority, "base64")));
