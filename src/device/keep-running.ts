@@ -25,13 +25,13 @@ export async function keepRunning(options: RunOptions, signal: AbortSignal): Pro
   const end = AbortSignal.any([signal, ended.signal]);
   /** An attestation that needs no new certificate causes no event. */
   async function keepVouching(): Promise<void> {
-    while (vouch !== undefined && !end.aborted) {
+    while (!end.aborted) {
       vouchAgain();
       await pause(1_000 * CHECK_SECONDS.list, end, clock);
     }
   }
   await Promise.all([
-    keepVouching(),
+    vouch && keepVouching(),
     keepFiles(),
     ...folders.map((folder) => watchEndingFiles(folder, end)),
     agent.keepCertified(signal, (event) => {

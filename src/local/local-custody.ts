@@ -19,8 +19,6 @@ import { type LocalMesh, type Running } from "./local-mesh.js";
 import { programWords } from "./program-words.js";
 import type { Workspace } from "./workspace.js";
 
-/** The shares of the first key. Even four validators then leave a standby, without which no repair could be watched. */
-const SHARING = "--threshold 2 --custodians 3";
 /** Keys and scripts from earlier versions need five candidates. */
 const CANDIDATES = 5;
 const CUSTOMER = "customer";
@@ -122,6 +120,7 @@ export async function firstKeySteps(
   const candidatesFile = workspace.folder.file(CUSTOMER, CANDIDATES_FILE);
   await writeAtomically(candidatesFile, `${candidates.join("\n")}\n`);
 
+  // With three custodians, even four validators leave a standby, without which the key could not be repaired.
   let name = "deploy";
   for (let number = 2; customer.keys.includes(name); number++) name = `deploy-${number}`;
   const folder = customerFolder(workspace);
@@ -133,6 +132,9 @@ export async function firstKeySteps(
   return {
     folder,
     candidatesFile,
-    next: [`export ${variables.join(" ")}`, `${programWords()} keys create ${name} --kind ed25519 ${SHARING}`],
+    next: [
+      `export ${variables.join(" ")}`,
+      `${programWords()} keys create ${name} --kind ed25519 --threshold 2 --custodians 3`,
+    ],
   };
 }

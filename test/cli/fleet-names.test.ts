@@ -32,6 +32,9 @@ const POLICY = {
 const NEEDS: Readonly<Record<string, string>> = {
   "attest policy trial": "@policy.json",
   "fleet hand-over": `--registrar ${ACCOUNT}`,
+  "keys create": "--custodians 3",
+  "keys import": "--custodians 3",
+  "keys run": "--vault 0 --custodians 3",
   "shards check-key": "@owner.key --mesh @mesh.json",
   "shards limit": "--scope grp:city",
   "shards open": "x --key @owner.key",
@@ -62,7 +65,7 @@ function linesOf(command: Command, fleet: string): string[][] {
     ...(command.registeredArguments.some(isFleet) ? [line] : []),
     ...optionsOf(command)
       .filter(takesFleet)
-      .map(({ long }) => [...line, `${long}=${fleet}`]),
+      .map(({ long, flags }) => [...line, `${long}=${fleet}${flags.includes(":digest") ? `:${"ab".repeat(32)}` : ""}`]),
   ];
 }
 

@@ -130,7 +130,7 @@ withTool("swtpm", "custodians on attested machines", () =>
     }
 
     function agent(fleet: string, i: number): string[] {
-      return ["device", "run", `--data=${at(i, fleet)}`, `--out=${at(i, "tls")}`, `--custodian=${custodians[i]?.pin}`];
+      return ["device", "run", `--data=${at(i, fleet)}`, `--out=${at(i, "tls")}`, `--vouch-for=${custodians[i]?.pin}`];
     }
 
     /** Boots other software, which the machine's agent reports. Its custodian goes on showing the earlier voucher. */
@@ -148,10 +148,10 @@ withTool("swtpm", "custodians on attested machines", () =>
         this.timeout(900_000);
         const endorsement = fleet === "listed" ? [] : ["--endorsement-authority", at("manufacturer", "authority.pem")];
         const requirement = await addFleet(fleet, endorsement);
-        const creating = (name: string, holders: readonly number[], standby: readonly number[]): string[] => [
-          ...["keys", "create", name, `--only-attested=${requirement}`],
-          ...["--custodian", ...holders.map(named), "--standby", ...standby.map(named)],
-        ];
+        const creating = (name: string, holders: readonly number[], standby: readonly number[]): string[] => {
+          const parties = ["--custodian", ...holders.map(named), "--standby", ...standby.map(named)];
+          return ["keys", "create", name, `--only-attested=${requirement}`, ...parties];
+        };
         const before = await Promise.all(MACHINES.map(storedKeys));
 
         await copyFile(voucher(2), at("own.voucher"));
@@ -237,8 +237,7 @@ withTool("swtpm", "custodians on attested machines", () =>
       });
       try {
         await own.type(/^ {2}(export .*) &&$/m.exec(printed)?.[1] ?? "false");
-        const steps = stepsOf(WATCHING_A_REPAIR.page).filter(({ section }) => section === WATCHING_A_REPAIR.section);
-        expect((await follow(steps, { own }))?.output()).to.match(/^replaced$/m);
+        expect((await follow(stepsOf(WATCHING_A_REPAIR), { own }))?.output()).to.match(/^replaced$/m);
       } finally {
         await own.close();
       }

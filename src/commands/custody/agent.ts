@@ -19,6 +19,8 @@ import { stopOnSignal } from "../../base/runtime/signals.js";
 import { when } from "../../base/statements/time.js";
 import { action } from "../../terminal/command.js";
 import { type DailyFeesOptions, dailyFeesOf, dailyFeesOption } from "../shared/daily-fees.js";
+import { requirementText } from "../../custody/core/attested.js";
+import { parseRequirement } from "./attested-options.js";
 import { using } from "./access.js";
 import { type TransitOptions, serveTransit, withTransitOptions } from "./transit.js";
 import { learnKeys } from "../../custody/client/restoring/learning.js";
@@ -52,7 +54,10 @@ export function registerAgent(group: Command): void {
     )
     .addOption(dailyFeesOption());
   withTransitOptions(command).action(
-    action<AgentOptions>(async (context, options) => {
+    action<AgentOptions>(async (context, given) => {
+      // A fleet keeps the number that its name has at the start.
+      const requirement = await parseRequirement(context, given.onlyAttested);
+      const options = { ...given, onlyAttested: requirement && requirementText(requirement) };
       const serve = async (access: KeyAccess): Promise<void> => {
         const { folder } = access;
         const log = createLogger({ name: "keys-agent" });

@@ -2,11 +2,12 @@
 import type { Command } from "commander";
 
 import { toHex0x } from "../../base/encoding/hex.js";
+import type { AttestationRequirement } from "../../custody/core/attested.js";
 import { exclusion, judgeCandidates } from "../../custody/client/choosing.js";
 import { type KeyAccess, currentRecord, inspectKey } from "../../custody/client/custody-keys.js";
 import type { Examined } from "../../custody/client/examination.js";
 import { keyStanding } from "../../custody/client/key-standing.js";
-import { custodianText } from "../../custody/client/new-key.js";
+import { custodianText } from "../../custody/core/mandate.js";
 import { type CommandContext, action, alignColumns, warnAfterSuccess } from "../../terminal/command.js";
 import { usingKey } from "./access.js";
 import { ONLY_ATTESTED, parseRequirement, warnOfIdleAttested } from "./attested-options.js";
@@ -34,9 +35,10 @@ export function registerCustodians(group: Command): void {
     .option(ONLY_ATTESTED, "say which candidates `keys create` would refuse with this option")
     .action(
       action<CandidateOptions>(async (context, options, name) => {
+        const onlyAttested = await parseRequirement(context, options.onlyAttested);
         await usingKey(context, name, async (access) => {
           const rows = await (name === undefined
-            ? candidateRows(context, access, options)
+            ? candidateRows(context, access, options, onlyAttested)
             : keyRows(context, access, name));
           const header = ["custodian", ...(name === undefined ? [] : ["shares"]), ...MEASURED_HEADER, "state"];
           context.print(
@@ -83,8 +85,8 @@ async function candidateRows(
   context: CommandContext,
   access: KeyAccess,
   options: CandidateOptions,
+  onlyAttested: AttestationRequirement | undefined,
 ): Promise<readonly Row[]> {
-  const onlyAttested = await parseRequirement(context, options.onlyAttested);
   const { candidates, failure } = await judgeCandidates(access, {
     ...(await parseCandidateOptions(options)),
     onlyAttested,

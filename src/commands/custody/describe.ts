@@ -12,7 +12,7 @@ import { sshKeyLine } from "../../custody/core/ssh-format.js";
 import { describeUser } from "../../custody/core/users.js";
 import type { PendingChange } from "../../custody/client/changes.js";
 import type { KeyFolder } from "../../custody/client/key-folder.js";
-import { custodianText } from "../../custody/client/new-key.js";
+import { custodianText } from "../../custody/core/mandate.js";
 import { recoveryPaths } from "../../custody/client/recovery-files.js";
 import { publicKeyObject, sshKeyOf } from "../../custody/client/signatures.js";
 import type { WholeKey } from "../../custody/client/whole-key/whole-key.js";

@@ -16,7 +16,7 @@ import {
   storedRecord,
 } from "../../custody/client/custody-keys.js";
 import { type KeyStanding, keyStanding } from "../../custody/client/key-standing.js";
-import { custodianText } from "../../custody/client/new-key.js";
+import { custodianText } from "../../custody/core/mandate.js";
 import { replacementsOf } from "../../custody/client/replacements.js";
 import { type CommandContext, action, warnAfterSuccess } from "../../terminal/command.js";
 import { usingKey } from "./access.js";

@@ -13,7 +13,6 @@ import { formatEndpoint, isLoopback, parseListen } from "../../base/net/endpoint
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { parseCount } from "../../base/runtime/option-values.js";
-import { requirementText } from "../../custody/core/attested.js";
 import { type CommandContext, warningsOf } from "../../terminal/command.js";
 import { idleAttested } from "./attested-options.js";
 import { type NewKeyOptions, parseNewKey, parseSources, withNewKeyOptions } from "./options.js";
@@ -119,11 +118,9 @@ async function keyMaker(
   if (idle !== undefined) warningsOf(context)(idle);
   // Validate the custodians at start-up, instead of failing the first request that creates a key.
   if (typeof custodians !== "number") newKeyOf({ ...first, custodians }, access.folder.identity.pin);
-  // The fleet keeps the number that its name had at the start.
-  const onlyAttested = first.onlyAttested && requirementText(first.onlyAttested);
   return async (name, kind) => {
     // Parsed again for each key: its lifetime begins now, and the file of candidates may have changed.
-    const { operations, ...settings } = await parseNewKey(context, { ...options, onlyAttested });
+    const { operations, ...settings } = await parseNewKey(context, options);
     // `--allow` restricts what a key signs, so apply it to signing keys only.
     const allowed = SCHEMES[kind] && operations && { operations };
     return withCustodians(access, name, { ...settings, ...allowed, kind }, (key) => createKey(access, name, key));

@@ -94,7 +94,7 @@ export function register(group: Command): void {
       "let this client of `swarmkeep keys` act as the device, whose key is in a token or TPM",
     )
     .option(
-      "--custodian <pin>",
+      "--vouch-for <pin>",
       "vouch for the custodian on this attested machine, in the file custodian.voucher; for `keys create --only-attested`",
     )
     .option("--listen <host:port>", "serve /metrics and /health at this address, with the age and end of the files")
@@ -214,7 +214,7 @@ interface RunOptions extends DiscoverOptions, AnnounceOptions, FileOptions {
   readonly listen?: string;
   readonly once?: boolean;
   readonly custodyClient?: string;
-  readonly custodian?: string;
+  readonly vouchFor?: string;
 }
 
 async function runDevice(context: CommandContext, options: RunOptions): Promise<void> {

@@ -1,4 +1,4 @@
-/** The option `--custodian` of `device run`. */
+/** The option `--vouch-for` of `device run`. */
 import { join } from "node:path";
 
 import { readIfPresent } from "../../base/runtime/atomic-file.js";
@@ -11,10 +11,10 @@ import { type CommandContext, parseHex, warningsOf } from "../../terminal/comman
  */
 export async function vouchingOf(
   context: CommandContext,
-  { custodian: pin, out: folder }: { readonly custodian?: string; readonly out: string },
+  { vouchFor: pin, out: folder }: { readonly vouchFor?: string; readonly out: string },
 ): Promise<((keystore: DeviceKeystore) => () => Promise<void>) | undefined> {
   if (pin === undefined) return undefined;
-  const custodian = parseHex(pin, "--custodian", 32);
+  const custodian = parseHex(pin, "--vouch-for", 32);
   const { voucherWriter } = await import("../../device/attestation/voucher-file.js");
   const record = (): Promise<Uint8Array | undefined> =>
     readIfPresent(join(context.dataFolder("device"), "attestation.cbor"));

@@ -72,7 +72,7 @@ export function registerHolder(group: Command, { name, serves, expect }: HolderK
       .option("--region <name>", "where it is, so that clients can spread the shares of a key")
       .option(
         "--attestation <file>",
-        "custodian.voucher of `device run --custodian`, or a record of `attest`, for clients that choose custodians",
+        "custodian.voucher of `device run --vouch-for`, or a record of `attest`, for clients that choose custodians",
       ),
   )
     .addOption(fastKeystore())

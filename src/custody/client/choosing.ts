@@ -14,7 +14,7 @@ import {
   runnersUp,
 } from "../core/choice.js";
 import { targetsOf } from "../core/address.js";
-import { REFRESH, type Target } from "../core/mandate.js";
+import { REFRESH, type Target, custodianText } from "../core/mandate.js";
 import { type KeyPlan, defaultThreshold, expectSigners, positionOf, shareCount } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -26,14 +26,7 @@ import { releaseName } from "./deleted-keys.js";
 import { reasonAgainst, withDevices, withVouchingDevices } from "./eligibility.js";
 import { type Examination, type Examined, examine } from "./examination.js";
 import { otherSettings } from "./import/same-settings.js";
-import {
-  type KeySettings,
-  type NamedKeySettings,
-  type OfferedCustodian,
-  custodianText,
-  newKeyOf,
-  parseTarget,
-} from "./new-key.js";
+import { type KeySettings, type NamedKeySettings, type OfferedCustodian, newKeyOf, parseTarget } from "./new-key.js";
 import type { ReputationStore } from "./reputation-store.js";
 import { expectUnweighted, weighed } from "./weighing.js";
 import { learnKeys } from "./restoring/learning.js";

@@ -32,7 +32,7 @@ import { versionToFollow, versionsAt } from "./catching-up.js";
 import { mostMissing, pendingChanges, requestChange } from "./changes.js";
 import type { CustodianClient } from "./custodian-client.js";
 import type { DirectoryClient } from "./directory-client.js";
-import { type RotationCheck, expectEligibleRotation } from "./eligibility.js";
+import { expectEligibleRotation } from "./eligibility.js";
 import { isOutdated, storeSuccessor } from "./following.js";
 import { deleteGivenUp, isGivenUp } from "./given-up.js";
 import type { KeyFolder, StoredKey } from "./key-folder.js";
@@ -169,7 +169,7 @@ export function isSameKey(begun: KeyPlan, plan: KeyPlan): boolean {
   return equalBytes(encodePlan(begun), encodePlan({ ...plan, keyId, nonce }));
 }
 
-export interface Rotation extends RotationCheck {
+export interface Rotation {
   /** Pins of custodians that lose their shares. */
   readonly without: readonly Uint8Array[];
   /** Custodians to add, and existing custodians whose address or number of shares changes. */
@@ -187,6 +187,10 @@ export interface Rotation extends RotationCheck {
   readonly policy?: Partial<KeyPolicy>;
   /** Fields to change in the mandate, which lets custodians refresh and repair the key on their own. */
   readonly mandate?: Partial<Mandate> | undefined;
+  /** Replaces the key's attestation requirement; null removes it. */
+  readonly onlyAttested?: AttestationRequirement | null | undefined;
+  /** Whether a subkey is given the custodians of its main key, whose own resharing has just been checked. */
+  readonly followsMain?: boolean;
 }
 
 /**

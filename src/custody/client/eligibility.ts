@@ -6,12 +6,11 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { isAmong } from "../core/approval.js";
 import type { AttestationRequirement } from "../core/attested.js";
-import type { Target } from "../core/mandate.js";
+import { type Target, custodianText } from "../core/mandate.js";
 import { type KeyPlan, needsApproval } from "../core/plan.js";
 import { roleOf, slotOf } from "../core/subkeys.js";
 import type { Access } from "./catching-up.js";
 import { type Examined, examine } from "./examination.js";
-import { custodianText } from "./new-key.js";
 import { readRequirement } from "./requirement-files.js";
 import { requirementOf } from "./restoring/labels.js";
 
@@ -55,10 +54,9 @@ export function withDevices<Key extends Parties>(key: Key, deviceOf: (pin: Uint8
   return { ...key, custodians: key.custodians.map(named), ...(mandate && { mandate }) };
 }
 
-export interface RotationCheck {
-  /** Replaces the key's attestation requirement; null removes it. */
+/** The fields of a `Rotation` that concern the requirement. */
+interface RotationCheck {
   readonly onlyAttested?: AttestationRequirement | null | undefined;
-  /** Whether a subkey is given the custodians of its main key, whose own resharing has just been checked. */
   readonly followsMain?: boolean;
 }
 
@@ -140,7 +138,7 @@ async function eligible(
     kind: "refused",
     code: "custodian-unattested",
     advice:
-      "Name other custodians, or replace those of an existing key with `swarmkeep keys rotate NAME --without PIN`. A machine vouches by `swarmkeep device run --custodian PIN ...`, whose file custodian.voucher goes to `swarmkeep custodian init --attestation FILE`.",
+      "Name other custodians, or replace those of an existing key with `swarmkeep keys rotate NAME --without PIN`. A machine vouches by `swarmkeep device run --vouch-for PIN ...`, whose file custodian.voucher goes to `swarmkeep custodian init --attestation FILE`.",
     details: { custodians: refused.map(({ target }) => target.endpoint) },
   });
 }

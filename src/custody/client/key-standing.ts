@@ -9,7 +9,7 @@ import { slotOf } from "../core/subkeys.js";
 import { type KeyAccess, currentRecord, isCustomerOf } from "./custody-keys.js";
 import { governingPlan, reasonAgainst } from "./eligibility.js";
 import { type Examined, examine } from "./examination.js";
-import { custodianText } from "./new-key.js";
+import { custodianText } from "../core/mandate.js";
 import { readRequirement } from "./requirement-files.js";
 import { requirementOf } from "./restoring/labels.js";
 

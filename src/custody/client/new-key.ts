@@ -1,7 +1,6 @@
 /** Settings of a new key, with their defaults. */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
-import { toHex0x } from "../../base/encoding/hex.js";
 import { type Custodian, type KeyKind, defaultThreshold, shareCount } from "../core/plan.js";
 import type { AttestationRequirement } from "../core/attested.js";
 import type { PermittedHours } from "../core/hours.js";
@@ -171,9 +170,4 @@ export function parseCustodian(text: string): Custodian {
 export function parseTarget(text: string): Target {
   const { pin, endpoint, device } = parseCustodian(text);
   return { pin, endpoint, ...(device !== undefined && { device }) };
-}
-
-/** Formats a custodian in the syntax of `parseCustodian`, without the number of shares. */
-export function custodianText({ pin, endpoint, device }: Target): string {
-  return `${toHex0x(pin)}@${endpoint}${device === undefined ? "" : `#${device}`}`;
 }

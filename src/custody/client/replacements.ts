@@ -12,7 +12,7 @@ import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { positionOf } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import type { KeyFolder } from "./key-folder.js";
-import { custodianText } from "./new-key.js";
+import { custodianText } from "../core/mandate.js";
 
 export interface Replacement {
   /** The replaced custodian and its successor, as `pin@host:port`. */

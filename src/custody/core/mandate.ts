@@ -3,6 +3,7 @@
  * part of the plan, so that the customer alone decides it, and every custodian checks it.
  */
 import type { CborValue } from "../../base/encoding/cbor.js";
+import { toHex0x } from "../../base/encoding/hex.js";
 import { type Reader, boolean, bytes, extendedTuple, list, text, tuple, uint } from "../../base/encoding/reader.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 
@@ -17,6 +18,11 @@ export interface Target {
    * custodian replaced.
    */
   readonly device?: number;
+}
+
+/** Formats a custodian as commands take it, without a number of shares. */
+export function custodianText({ pin, endpoint, device }: Target): string {
+  return `${toHex0x(pin)}@${endpoint}${device === undefined ? "" : `#${device}`}`;
 }
 
 export interface Mandate {

@@ -1,4 +1,4 @@
-/** Keeps the file with which this machine vouches for its custodian (`swarmkeep device run --custodian`). */
+/** Keeps the file with which this machine vouches for its custodian (`swarmkeep device run --vouch-for`). */
 import { join } from "node:path";
 
 import { PUBLIC_FILE, PUBLIC_FOLDER, makeFolder, writeAtomically } from "../../base/runtime/atomic-file.js";

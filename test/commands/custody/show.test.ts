@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { storedRecord } from "../../../src/custody/client/custody-keys.js";
-import { custodianText } from "../../../src/custody/client/new-key.js";
+import { custodianText } from "../../../src/custody/core/mandate.js";
 import { STEP } from "../../../src/custody/core/message.js";
 import { encodePlan } from "../../../src/custody/core/plan.js";
 import { encodeRunRequest } from "../../../src/custody/core/requests.js";

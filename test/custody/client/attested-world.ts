@@ -19,7 +19,7 @@ import { withLedger } from "../../../src/committee/client/ledger.js";
 import { connected } from "../../../src/custody/client/access.js";
 import type { KeyAccess } from "../../../src/custody/client/custody-keys.js";
 import { KeyFolder } from "../../../src/custody/client/key-folder.js";
-import { custodianText } from "../../../src/custody/client/new-key.js";
+import { custodianText } from "../../../src/custody/core/mandate.js";
 import type { AttestationRequirement } from "../../../src/custody/core/attested.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";

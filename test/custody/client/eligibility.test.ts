@@ -197,7 +197,7 @@ describe("keys for attested machines", () => {
     await world.show(1, world.record(11));
     await world.hold(2);
     await world.suspend(3);
-    const offers = candidates().map(({ operator: _, ...one }, i) => ({ ...one, device: 10 + i }));
+    const offers = candidates().map((_, i) => world.target(i, 10 + i));
     const { plan } = await keysOf(world.owner).create(name, { custodians: 3, candidates: offers });
     expect(targetsOf(plan).map(({ device }) => device)).to.have.members([10, 11, 14, 15]);
     const { candidates: judged } = await judgeCandidates(world.owner, { candidates: offers });

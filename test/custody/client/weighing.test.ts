@@ -7,7 +7,7 @@ import type { KeyRecord } from "../../../src/custody/core/record.js";
 import { type WeightInputs, weighCustodians } from "../../../src/custody/core/weights.js";
 import { newKeyFor } from "../../../src/custody/client/choosing.js";
 import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
-import { custodianText } from "../../../src/custody/client/new-key.js";
+import { custodianText } from "../../../src/custody/core/mandate.js";
 import { isSignature } from "../../../src/custody/client/signatures.js";
 import { weighingOf } from "../../../src/custody/client/weighing.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";

@@ -6,11 +6,11 @@ import { expect } from "chai";
 import { getBytes } from "ethers";
 import { network } from "hardhat";
 
-import type { Target } from "../../../src/custody/core/mandate.js";
+import { type Target, custodianText } from "../../../src/custody/core/mandate.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";
 import { freePorts } from "../../../src/base/net/free-ports.js";
 import { createKey } from "../../../src/custody/client/custody-keys.js";
-import { custodianText, newKeyOf } from "../../../src/custody/client/new-key.js";
+import { newKeyOf } from "../../../src/custody/client/new-key.js";
 import { isSignature } from "../../../src/custody/client/signatures.js";
 import { DeadlineTable } from "../../../src/attestation/core/attestation-deadlines.js";
 import { FakeClock, systemClock } from "../../../src/base/runtime/clock.js";

@@ -5,13 +5,13 @@ import { expect } from "chai";
 import { getBytes } from "ethers";
 import { network } from "hardhat";
 
-import type { Target } from "../../../src/custody/core/mandate.js";
+import { type Target, custodianText } from "../../../src/custody/core/mandate.js";
 import { createClient } from "../../../src/base/net/client.js";
 import { parseEndpoint } from "../../../src/base/net/endpoint.js";
 import { freePorts } from "../../../src/base/net/free-ports.js";
 import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
 import { deleteKey } from "../../../src/custody/client/changes.js";
-import { custodianText, newKeyOf } from "../../../src/custody/client/new-key.js";
+import { newKeyOf } from "../../../src/custody/client/new-key.js";
 import { isSignature } from "../../../src/custody/client/signatures.js";
 import { PATH } from "../../../src/committee/core/api.js";
 import { FakeClock } from "../../../src/base/runtime/clock.js";

@@ -9,6 +9,7 @@ import { type ByHand, follow } from "./follow.js";
 import {
   AFTER_A_THEFT,
   ATTESTATION,
+  ATTESTED_CUSTODY,
   DISTRICTS,
   IN_PRODUCTION,
   MORE_PARTS,
@@ -18,6 +19,7 @@ import {
   PROFILES,
   SMALL_DEVICES,
   TUTORIAL,
+  WATCHING_A_REPAIR,
 } from "./pages.js";
 import { stepsOf } from "./steps.js";
 import { Terminal } from "./terminal.js";
@@ -27,10 +29,12 @@ const PAGES = [
   ...ON_ONE_MACHINE,
   ...ON_FOUNDED_MESH,
   ATTESTATION,
+  ATTESTED_CUSTODY,
   MORE_PARTS,
   MOVING_IN,
   PROFILES,
   SMALL_DEVICES,
+  WATCHING_A_REPAIR,
   IN_PRODUCTION,
   AFTER_A_THEFT,
   DISTRICTS,

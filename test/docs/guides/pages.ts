@@ -52,4 +52,7 @@ export const DISTRICTS = "docs/options/districts.md";
 export const ON_STORED_UP = { page: "docs/operate/upgrade.md", section: "The mesh of `up`" } as const;
 
 /** Followed on the mesh of `up` by test/e2e/attested-custody.test.ts. */
-export const WATCHING_A_REPAIR = { page: "docs/options/custody-upkeep.md", section: "Watch a repair" } as const;
+export const WATCHING_A_REPAIR = "docs/options/watch-a-repair.md";
+
+/** Followed on the containers of "Go to production". */
+export const ATTESTED_CUSTODY = "docs/options/attested-custody.md";

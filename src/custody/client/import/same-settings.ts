@@ -7,7 +7,7 @@ import type { KeyRecord } from "../../core/record.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { NewKey } from "../custody-keys.js";
 import type { KeyFolder } from "../key-folder.js";
-import { custodianText } from "../new-key.js";
+import { custodianText } from "../../core/mandate.js";
 import { recoveryPaths } from "../recovery-files.js";
 import { readRequirement } from "../requirement-files.js";
 

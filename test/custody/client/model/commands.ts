@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { equalBytes } from "../../../../src/base/crypto/bytes.js";
-import type { Target } from "../../../../src/custody/core/mandate.js";
+import { type Target, custodianText } from "../../../../src/custody/core/mandate.js";
 import { needsApproval, positionOf } from "../../../../src/custody/core/plan.js";
 import type { KeyRecord } from "../../../../src/custody/core/record.js";
 import type { PendingChange } from "../../../../src/custody/client/changes.js";
@@ -20,7 +20,7 @@ import {
 } from "../../../../src/custody/client/custody-keys.js";
 import { keepUp } from "../../../../src/custody/client/keeping-up.js";
 import { addRecord } from "../../../../src/custody/client/exported-keys.js";
-import { type KeySettings, custodianText } from "../../../../src/custody/client/new-key.js";
+import { type KeySettings } from "../../../../src/custody/client/new-key.js";
 import { readRecoveryFile } from "../../../../src/custody/client/recovery-files.js";
 import { learnKeys } from "../../../../src/custody/client/restoring/learning.js";
 import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";

@@ -12,12 +12,11 @@ import { type KeyAccess, createKey, storedRecord } from "../../../../src/custody
 import { keepUp } from "../../../../src/custody/client/keeping-up.js";
 import { releaseId } from "../../../../src/custody/client/deleted-keys.js";
 import { CustodyKeys } from "../../../../src/custody/client/library.js";
-import { custodianText } from "../../../../src/custody/client/new-key.js";
 import { heldKeys, heldRecord } from "../../../../src/custody/client/restoring/held-keys.js";
 import { storeLabel } from "../../../../src/custody/client/restoring/labels.js";
 import { learnKeys, recipientRecord } from "../../../../src/custody/client/restoring/learning.js";
 import { idOf, surveyKeys } from "../../../../src/custody/client/restoring/survey.js";
-import type { Target } from "../../../../src/custody/core/mandate.js";
+import { type Target, custodianText } from "../../../../src/custody/core/mandate.js";
 import type { Custodian } from "../../../../src/custody/node/custodian.js";
 import { TransitKeys } from "../../../../src/custody/vault/keys.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
