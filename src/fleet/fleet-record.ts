@@ -217,6 +217,7 @@ export class FleetRecord {
     const seen = new Map<string, number>();
     /** A pass that failed continues with its next page, so that earlier events need not be remembered. */
     let pass: { readonly next: number; readonly from: Record<RecordEvent["type"], number> } | undefined;
+    let wasServed = false;
     while (!signal.aborted) {
       pass ??= {
         next: Math.max(since, seconds(this.#clock) - OVERLAP_SECONDS),
@@ -226,6 +227,7 @@ export class FleetRecord {
         for (const type of ["certificate", "refusal"] as const) {
           const filter = { since, from: pass.from[type], signal };
           for await (const { items, to } of type === "refusal" ? this.refusals(filter) : this.certificates(filter)) {
+            wasServed = true;
             for (const { name, time, item } of [...items].map(identified).sort((a, b) => a.time - b.time)) {
               if (seen.has(name)) continue;
               if (time >= pass.next) seen.set(name, time);
@@ -238,7 +240,10 @@ export class FleetRecord {
         for (const [name, time] of seen) if (time < since) seen.delete(name);
       } catch (error) {
         if (signal.aborted) return;
-        if (!(error instanceof SwarmkeepError) || error.kind !== "network") throw error;
+        // Once members have accepted this clock, a difference is a jump, as after a suspension during a request.
+        const isPassing = (one: SwarmkeepError): boolean =>
+          one.kind === "network" || (wasServed && one.code === "clock-skew");
+        if (!(error instanceof SwarmkeepError) || !isPassing(error)) throw error;
         onProblem?.(error);
       }
       await pause(everyMilliseconds, signal, this.#clock);

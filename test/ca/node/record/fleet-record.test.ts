@@ -313,4 +313,35 @@ describe("a registrar's record of certificates", () => {
       "refusal 9",
     ]);
   });
+
+  it("goes on following a fleet's record after the clocks have jumped during a request", async () => {
+    const mesh = await RecordMesh.found(4);
+    await mesh.sign([1, 2, 3], 5, 0, factsOf(5, 0, NOW - 60));
+    const problems: string[] = [];
+    const events = mesh.record().follow({
+      since: NOW - 100,
+      signal: new AbortController().signal,
+      everyMilliseconds: 1,
+      onProblem: ({ code }) => void problems.push(code),
+    });
+    const next = async (): Promise<unknown> => {
+      const event = events.next();
+      const waiting = () => mesh.clock.sleep(1).then(() => void mesh.time.advance(100));
+      while ((await Promise.race([event, waiting()])) === undefined);
+      return (await event).value?.index;
+    };
+    expect(await next()).to.equal(5);
+    // The registrar has signed its access before the jump, and all members check it afterwards.
+    const later = mesh.time.now() + 3_600_000;
+    for (const member of [1, 2, 3, 4].map((number) => mesh.at(number))) {
+      const { answer } = member;
+      member.answer = (...request) => {
+        if (mesh.time.now() < later) mesh.time.set(later);
+        return answer(...request);
+      };
+    }
+    await mesh.sign([1, 2, 3], 6, 0, factsOf(6, 0, later / 1000));
+    expect(await next()).to.equal(6);
+    expect(problems).to.deep.equal(["clock-skew"]);
+  });
 });
