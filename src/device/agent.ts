@@ -328,12 +328,19 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   const attestBoot = async (signal: AbortSignal | undefined): Promise<number> => {
     if (agent.trust?.committee === undefined || !announcedPolicy.isAnnounced(mesh.quorum.f)) return Infinity;
     const machine = await judging(signal);
-    return machine.boots.attestIfDue(seconds(clock), async (policy) => {
-      const { attestAgain } = await import("./attestation/attested-issuance.js");
-      const current = await needCertificate();
-      const signer = await keystore.find(decodeCertificate(current).key);
-      const subject = { signer, certified: signer, current, attempts: DEFAULT_ATTEMPTS, signal };
-      await clock.repeating(() => attestAgain(context, subject, machine, policy));
+    return machine.boots.attestIfDue(seconds(clock), {
+      async fails(digest) {
+        const { failsFleetPolicy } = await import("./attestation/own-appraisal.js");
+        const { key } = decodeCertificate(await needCertificate());
+        return failsFleetPolicy(context, { digest, evidence: agent.evidence, key, signal });
+      },
+      async attest(policy) {
+        const { attestAgain } = await import("./attestation/attested-issuance.js");
+        const current = await needCertificate();
+        const signer = await keystore.find(decodeCertificate(current).key);
+        const subject = { signer, certified: signer, current, attempts: DEFAULT_ATTEMPTS, signal };
+        await clock.repeating(() => attestAgain(context, subject, machine, policy));
+      },
     });
   };
   const finish = async (terms: IssuanceOptions, signal: AbortSignal | undefined): Promise<Certificate> => {

@@ -31,6 +31,7 @@
  * key-in-tpm          empty; has every certificate issued for the key in the TPM
  * unfinished-evidence.json, unfinished-key-in-tpm  the same two, from an enrolment that another command may finish
  * boot.json           the boot of the last attestation (attestation/boots.ts)
+ * fleet-policy.cbor   the fleet's appraisal policy at that attestation (attestation/own-appraisal.ts)
  * commitments.cbor    commitments of members for the next certificate (ahead.ts)
  * default-issuer.txt  the default issuer of its fleet, if that has chosen one; certificates/device-twins.ts lists more files
  * x509-postponed.json  a request for X.509 that waits until the root has certified the group keys

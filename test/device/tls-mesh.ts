@@ -38,7 +38,7 @@ function routesOf(validator: Validator): Route[] {
           ? `${CA_PATH.drlProof}/${index}?alg=${query.get("alg")}`
           : subject !== undefined
             ? `${SHARD_PATH.map}/${fleet}/${subject}`
-            : query.has(AHEAD) || path === SHARD_PATH.mapSign
+            : query.has(AHEAD) || query.has("device") || path === SHARD_PATH.mapSign
               ? `${path}?${new URLSearchParams([...query]).toString()}`
               : path.replace(":digest", digest).replace(":fleet", fleet ?? "");
       const { channelBinding: binding, pskIdentity, certificate } = peer;

@@ -21,6 +21,7 @@ import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
 import { refused } from "../../base/statements/errors.js";
 import { type AttestationOptions, expectSatisfied, obtainRecord } from "./attestation.js";
 import type { Boots } from "./boots.js";
+import { keepFleetPolicy } from "./own-appraisal.js";
 import type { MachineEvidence } from "../../attestation/client/collectors/settings.js";
 import type { DeviceIdentity } from "../../ca/client/provisioning/identity.js";
 import { type IssuanceContext, type IssuanceOptions, obtainCertificate } from "../certificates/issuance.js";
@@ -160,6 +161,7 @@ async function attested<Options extends Subject>(
   const hasFailed = last !== undefined && last.reason !== ATTESTATION_REASON.accepted && last.issued >= record.issued;
   if (hasFailed && record.reason === ATTESTATION_REASON.accepted) throw awaitsRelease(record.index);
   await store.saveAttestation(record.encoded);
+  await keepFleetPolicy(context, policy);
   await boots.settle(digest);
   expectSatisfied(record);
   const attestedSeconds = record.expires - seconds(clock) - MARGIN_SECONDS;

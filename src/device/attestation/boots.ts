@@ -21,16 +21,28 @@ const STATE = v.object({
   /** The boot of the last attestation under the fleet's policy, and that policy's digest. */
   attested: v.optional(v.string()),
   policy: v.optional(v.text("a digest", /^[0-9a-f]{64}$/)),
-  /** The boot that waits for its attestation, and since when. */
-  waiting: v.optional(v.object({ boot: v.string(), since: v.count })),
+  /** The boot that waits for its attestation, since when, and whether it has passed the device's own appraisal. */
+  waiting: v.optional(v.object({ boot: v.string(), since: v.count, hasPassed: v.optional(v.boolean()) })),
+  /** Set while members may have signed a failure that the device has not stored, so that a repair is reported early too. */
+  mayBeHeld: v.optional(v.boolean()),
   /** Time of the last attempt after a boot. */
   tried: v.optional(v.count),
 });
 interface State {
   readonly attested?: string | undefined;
   readonly policy?: string | undefined;
-  readonly waiting?: { readonly boot: string; readonly since: number } | undefined;
+  readonly waiting?:
+    { readonly boot: string; readonly since: number; readonly hasPassed?: boolean | undefined } | undefined;
+  readonly mayBeHeld?: boolean | undefined;
   readonly tried?: number | undefined;
+}
+
+/** Both functions get the digest of the last policy. */
+export interface BootSteps {
+  /** Appraises the machine without the members, and returns whether it is known to fail. */
+  fails(policy: string | undefined): Promise<boolean>;
+  /** Has to call `settle` once it has a record. */
+  attest(policy: string | undefined): Promise<void>;
 }
 
 const BOOT_FILE = "boot.json";
@@ -70,24 +82,36 @@ export class Boots {
   }
 
   /**
-   * Calls `attest` if the present boot has not been attested, and its turn has come.
-   * @param attest gets the digest of the last policy, and has to call `settle` once it has a record
+   * Attests if the present boot has not been attested, and its turn has come. A boot that fails the policy does not wait
+   * for that turn, but for less than ten minutes.
    * @returns when to call again, in seconds since 1970
    */
-  async attestIfDue(now: number, attest: (policy: string | undefined) => Promise<void>): Promise<number> {
+  async attestIfDue(now: number, { fails, attest }: BootSteps): Promise<number> {
     const state = await readState(this.#path);
-    if (this.#boot === "" || state.attested === this.#boot) return Infinity;
+    const boot = this.#boot;
+    if (boot === "" || state.attested === boot) return Infinity;
+    const known = state.waiting?.boot === boot ? state.waiting : undefined;
     // Times that are ahead come from a clock that has been corrected since.
-    const since = state.waiting?.boot === this.#boot ? Math.min(state.waiting.since, now) : now;
+    const waiting = { ...known, boot, since: Math.min(known?.since ?? now, now) };
     const tried = state.tried === undefined ? undefined : Math.min(state.tried, now);
-    const due = Math.max(since + this.#delay, (tried ?? -Infinity) + BOOT_PACE.seconds);
+    const turn = waiting.since + this.#delay;
+    const earliest = waiting.hasPassed === true ? turn : waiting.since + (this.#delay % BOOT_PACE.seconds);
+    const due = Math.max(earliest, (tried ?? -Infinity) + BOOT_PACE.seconds);
+    const next = { ...state, waiting, tried };
     if (now < due) {
-      const next = { ...state, waiting: { boot: this.#boot, since }, tried };
       if (JSON.stringify(next) !== JSON.stringify(state)) await this.#write(next);
       return due;
     }
-    // The attempt counts before it is made. After a failure, the device waits for its turn again.
-    await this.#write({ ...state, waiting: { boot: this.#boot, since: now }, tried: now });
+    // The attempt counts before it is made. After an error, the waits begin again.
+    const attempt = { ...state, waiting: { boot, since: now }, tried: now };
+    await this.#write(attempt);
+    if (now < turn && state.mayBeHeld !== true) {
+      if (!(await fails(state.policy))) {
+        await this.#write({ ...next, waiting: { ...waiting, hasPassed: true } });
+        return turn;
+      }
+      await this.#write({ ...attempt, mayBeHeld: true });
+    }
     await attest(state.policy);
     return Infinity;
   }

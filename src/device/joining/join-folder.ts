@@ -36,6 +36,7 @@ const OF_FAILED_JOIN = [
   "attestation.cbor",
   "activation.cbor",
   "boot.json",
+  "fleet-policy.cbor",
   ...PEM_FILES.map((name) => `${name}.pem`),
 ];
 

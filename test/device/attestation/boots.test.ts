@@ -1,5 +1,5 @@
 /** A device with a long certificate attests after its machine has booted. */
-import { writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -29,7 +29,14 @@ describe("attestation after a boot", () => {
     mesh = await TestMesh.create(4);
     mesh.maximumLifetime = DAY;
     letMembersAttest(mesh);
-    device = await makeDevice(mesh, { changes: { lifetimeSeconds: DAY } });
+    await enrol();
+  });
+  afterEach(() => device.agent.close());
+  after(removeScratchFolders);
+
+  /** Enrols a new device under a policy for its kernel. @param base first index of its batch */
+  async function enrol(base = 256): Promise<void> {
+    device = await makeDevice(mesh, { base, changes: { lifetimeSeconds: DAY } });
     await device.agent.adoptBundle(mesh.bundle);
     kernel = join(device.path, "kernel");
     await writeFile(kernel, "kernel 1");
@@ -40,9 +47,7 @@ describe("attestation after a boot", () => {
     mesh.appraisalSince = device.agent.now() - DAY;
     await start("first");
     await device.agent.enrol({ x509: false });
-  });
-  afterEach(() => device.agent.close());
-  after(removeScratchFolders);
+  }
 
   /** Starts the agent again after some time, in this boot of the machine. */
   async function start(boot: string, seconds = 0): Promise<void> {
@@ -96,17 +101,69 @@ describe("attestation after a boot", () => {
     expect(await requestsOf("second")).to.deep.equal(await requestsOf("first"));
   });
 
-  it("spreads a mesh that boots together to ten devices a second, and again after a failure", async () => {
+  /** Returns when a device with this index attests next. Its attestations fail with `overloaded`. */
+  function dueOf(index: number, now: number, boot = "second", isFailing = false): Promise<number> {
     const { store } = device;
-    const dueOf = (index: number, now: number, boot = "second"): Promise<number> =>
-      new Boots({ ...store, provisioning: { ...store.provisioning, index } }, boot).attestIfDue(now, async () => {
-        throw Object.assign(new Error("the members are overloaded"), { code: "overloaded" });
-      });
-    expect([await dueOf(1_010, 0), await dueOf(1_020, 0), await dueOf(1_001_000, 0)]).to.deep.equal([1, 2, 100_000]);
-    expect(await dueOf(1_001_000, 99_999), "after a restart").to.equal(100_000);
-    await expectFailure(dueOf(1_001_000, 100_000), "overloaded");
-    expect(await dueOf(1_001_000, 100_001)).to.equal(200_000);
-    expect(await dueOf(1_001_000, 300_000, "third"), "after another power cut").to.equal(400_000);
+    return new Boots({ ...store, provisioning: { ...store.provisioning, index } }, boot).attestIfDue(now, {
+      fails: async () => isFailing,
+      attest: () => Promise.reject(Object.assign(new Error("the members are overloaded"), { code: "overloaded" })),
+    });
+  }
+
+  it("spreads a mesh that boots together to ten devices a second, and again after a failure", async () => {
+    expect([await dueOf(1_010, 0), await dueOf(1_020, 0), await dueOf(961_000, 0)]).to.deep.equal([1, 2, 96_000]);
+    expect(await dueOf(961_000, 95_999), "after a restart").to.equal(96_000);
+    await expectFailure(dueOf(961_000, 96_000), "overloaded");
+    expect(await dueOf(961_000, 96_000 + BOOT_PACE.seconds)).to.equal(192_000);
+    expect(await dueOf(961_000, 300_000, "third"), "after another power cut").to.equal(396_000);
     expect(await dueOf(1, 50, "third"), "after a correction of the clock").to.equal(50 + BOOT_PACE.seconds);
+  });
+
+  it("spreads failing boots over ten minutes, and repeats their reports every ten minutes", async () => {
+    expect([await dueOf(961_010, 0), await dueOf(966_990, 0)]).to.deep.equal([1, 599]);
+    await expectFailure(dueOf(961_010, 1, "second", true), "overloaded");
+    expect(await dueOf(961_010, 2, "second", true)).to.equal(1 + BOOT_PACE.seconds);
+    await expectFailure(dueOf(961_010, 1 + BOOT_PACE.seconds, "second", true), "overloaded");
+  });
+
+  it("reports a good boot early if members may have signed a failure that the device has not received", async () => {
+    await expectFailure(dueOf(961_000, 0, "second", true), "overloaded");
+    await expectFailure(dueOf(961_000, BOOT_PACE.seconds, "third"), "overloaded");
+  });
+
+  describe("of a device whose turn comes after 14 hours", () => {
+    const TURN = 51_100;
+    const lastDetail = async (): Promise<string> =>
+      decodeAttestationRecord((await device.store.attestation()) as Uint8Array).detail;
+
+    beforeEach(async () => {
+      await device.agent.close();
+      await enrol(512_000);
+    });
+
+    it("reports a failing boot within ten minutes, and the repaired one at once", async () => {
+      await writeFile(kernel, "kernel 2");
+      await attests("second");
+      await expectFailure(attests("second", BOOT_PACE.seconds), "not-attested");
+      expect(await lastDetail()).to.equal(kernel);
+      await writeFile(kernel, "kernel 1");
+      await start("third", 60);
+      await device.agent.renewIfDue();
+      expect(await lastDetail()).to.equal("");
+    });
+
+    it("sends no more after a good boot than after a restart until its turn", async () => {
+      const usual = await requestsOf("first");
+      expect([await requestsOf("second"), await requestsOf("second", BOOT_PACE.seconds)]).to.deep.equal([usual, usual]);
+      await start("second", TURN - BOOT_PACE.seconds);
+      for (const { calls } of mesh.validators) calls.length = 0;
+      await device.agent.renewIfDue();
+      expect(mesh.validators.flatMap(({ calls }) => calls)).to.contain(ATTESTATION_PATH.verdict);
+    });
+
+    it("keeps its turn without a copy of the policy, as after an upgrade", async () => {
+      for (const name of ["boot.json", "fleet-policy.cbor"]) await rm(join(device.path, name));
+      expect([await attests("second"), await attests("second", BOOT_PACE.seconds)]).to.deep.equal([false, false]);
+    });
   });
 });
