@@ -10,6 +10,7 @@ import { parseEndpoint } from "../base/net/endpoint.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type Agent, type AgentOptions, createAgent } from "./agent.js";
+import { decodeCertificate } from "../ca/core/certificate.js";
 import { completeProvisioning } from "../ca/client/provisioning/early-delivery.js";
 import type { EvidenceSettings } from "../attestation/client/collectors/settings.js";
 import {
@@ -154,7 +155,11 @@ function withChoices(
     keystore: withTpm(sealed, choices),
     evidence: async (activate) =>
       (await loadSettings()).machineEvidence(await choices.evidence(), sealed.identity, activate, cache),
-    onIssued: (key) => choices.keep(() => isInTpm(store, key, choices)),
+    async onIssued(key) {
+      // Until the new certificate is stored, the device needs the settings with which it finds the present key.
+      if (choices.hasNewEvidence() && (await leavesTpm(store, key, choices))) return;
+      await choices.keep(() => isInTpm(store, key, choices));
+    },
   };
 }
 
@@ -185,7 +190,7 @@ export interface OpenedDevice {
   readonly agent: Agent;
   readonly keystore: SealedKeystore;
   readonly choices: MachineChoices;
-  /** Stores the given settings for evidence without a new certificate. */
+  /** Stores the given settings for evidence without a new certificate, or after one whose key has left the TPM. */
   readonly keepEvidence: () => Promise<void>;
 }
 
@@ -226,6 +231,14 @@ export async function openWithChoices(
 
 async function isInTpm({ folder }: DeviceStore, key: DeviceKey, choices: MachineChoices): Promise<boolean> {
   return (await placeOfKey(folder.path, key, choices)).place === "tpm";
+}
+
+/** Returns whether the stored certificate is for the key in the TPM, and `key` is elsewhere. */
+async function leavesTpm(store: DeviceStore, key: DeviceKey, choices: MachineChoices): Promise<boolean> {
+  if (await isInTpm(store, key, choices)) return false;
+  // An enrolment also replaces a damaged certificate.
+  const present = await store.certificate().catch(() => undefined);
+  return present !== undefined && isInTpm(store, decodeCertificate(present).key, choices);
 }
 
 function tokenInUse(): SwarmkeepError {

@@ -112,7 +112,8 @@ async function enroll(context: CommandContext, options: EnrollOptions): Promise<
   const key = options.key === undefined ? undefined : await readPrivateKey(options.key);
   const bundle = options.bundle === undefined ? undefined : await readObject(options.bundle);
   const evidence = await evidenceSettings(options);
-  await withDevice(context, { evidence, ...discoveryOf(options) }, async ({ agent, keystore, choices }, signal) => {
+  await withDevice(context, { evidence, ...discoveryOf(options) }, async (device, signal) => {
+    const { agent, keystore, choices, keepEvidence } = device;
     if (bundle !== undefined) await agent.adoptBundle(bundle);
     if (key !== undefined) await keystore.add(key);
     const validators = options.validator ?? [];
@@ -126,6 +127,7 @@ async function enroll(context: CommandContext, options: EnrollOptions): Promise<
       await choices.failEnrolment(error);
       throw error;
     });
+    await keepEvidence();
     // If members refuse the X.509 form, the certificate is issued without it; report that here.
     const isWithout = options.x509 !== false && (await agent.tlsFiles()) === undefined;
     report(
@@ -164,8 +166,12 @@ async function renew(context: CommandContext, options: RenewOptions): Promise<vo
   const wanted = certificateOptions(options);
   const besideNeighbours = neighbourService(context, options, options.watch === true);
   const choices = { evidence: await evidenceSettings(options), tpm: options.tpm };
-  await withDevice(context, { ...choices, ...discoveryOf(options) }, async ({ agent }, signal) => {
-    if (options.watch !== true) return report(context, await agent.renew({ ...wanted, signal }));
+  await withDevice(context, { ...choices, ...discoveryOf(options) }, async ({ agent, keepEvidence }, signal) => {
+    if (options.watch !== true) {
+      const certificate = await agent.renew({ ...wanted, signal });
+      await keepEvidence();
+      return report(context, certificate);
+    }
     await besideNeighbours(agent, () =>
       agent.keepCertified(signal, (event) => {
         if (event.event === "certified") report(context, event.certificate);

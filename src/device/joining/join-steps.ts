@@ -39,7 +39,9 @@ export async function joinWith(path: string, token: JoinToken, steps: JoinSteps)
   const device = await openWithChoices(path, passphrase, steps, steps.replaced);
   try {
     await device.choices.beginJoin();
-    return { serialNumber, certificate: await enrol(path, device, token, steps), isChanged: true };
+    const certificate = await enrol(path, device, token, steps);
+    await device.keepEvidence();
+    return { serialNumber, certificate, isChanged: true };
   } catch (error) {
     await device.choices.failEnrolment(error, current !== undefined);
     throw error;

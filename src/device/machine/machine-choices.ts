@@ -72,12 +72,17 @@ export class MachineChoices {
     );
   }
 
+  /** Returns whether settings for evidence apply that are not stored yet. */
+  hasNewEvidence(): boolean {
+    return this.#given.evidence !== undefined || this.#has(UNFINISHED.evidence);
+  }
+
   /**
    * Stores the settings for evidence.
    * @param isKeyInTpm returns whether the certified key is in the TPM
    */
   async keepEvidence(isKeyInTpm: () => Promise<boolean>): Promise<void> {
-    if (this.#given.evidence === undefined && !this.#has(UNFINISHED.evidence)) return;
+    if (!this.hasNewEvidence()) return;
     const settings = await this.evidence();
     // Without the authorities, nothing else would say where the key is.
     if (settings.authorities === undefined && (await isKeyInTpm())) await this.#keepTpm();

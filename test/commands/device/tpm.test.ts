@@ -1,6 +1,6 @@
 /** `device` commands on a machine with a software TPM. */
 import { X509Certificate } from "node:crypto";
-import { copyFile, readFile, rm, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
@@ -10,6 +10,7 @@ import { TPM2 } from "../../../src/attestation/evidence/kinds/tpm2.js";
 import { parsePublicArea } from "../../../src/attestation/evidence/tpm/structures.js";
 import { pem } from "../../../src/base/encoding/pem.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
+import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { initDevice } from "../../../src/device/open.js";
 import { TpmMachine } from "../../attestation/client/tpm-machine.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
@@ -101,6 +102,52 @@ withTool("swtpm", "a device with a TPM", () =>
       await succeeded(machine.renew("--evidence", "tpm2"));
       await succeeded(machine.renew());
       await expectKeyInTpm();
+    });
+
+    it("still renews with the key in the TPM if a move to a file ends before its certificate is stored", async () => {
+      trustManufacturer();
+      await succeeded(machine.join(...authority));
+      machine.tls.mesh.appraisal = undefined;
+      const toFile = ["--new-key", "p256", "--evidence", "tpm2"];
+      // A folder in place of this file stops the command after the members have signed.
+      const blocked = machine.file("device/x509-postponed.json");
+      let isBlocking = true;
+      for (const member of machine.tls.mesh.validators) {
+        const answer = member.answer.bind(member);
+        member.answer = async (call) => {
+          if (isBlocking && call.path.startsWith(CA_PATH.renew)) await mkdir(`${blocked}/full`, { recursive: true });
+          return answer(call);
+        };
+      }
+      expect((await machine.renew(...toFile, "--no-x509")).stderr).to.contain(blocked);
+      isBlocking = false;
+      await rm(blocked, { recursive: true });
+      await succeeded(machine.renew());
+      await expectKeyInTpm();
+
+      await succeeded(machine.renew(...toFile));
+      expect((await machine.show()).key.place).to.equal("file");
+      expect(await readFile(machine.file("device/evidence.json"), "utf8")).not.to.contain("authorities");
+    });
+
+    it("keeps a good boot for its turn, and reports a changed register before it", async () => {
+      const { mesh } = machine.tls;
+      const secret = keySecret();
+      // The turn of this index comes after exactly 70 minutes, so a failing boot need not wait.
+      const provisioning = mesh.provision(secret, { validators: [mesh.validator(1).endpoint] }, 43_008);
+      await initDevice(machine.file("device"), PASSPHRASE, provisioning, secret, { cost: LIGHT_KDF });
+      await chip.tpm.boot({});
+      machine.setPolicy(TPM2.number, { endorsementAuthority: sha256(chip.tpm.authority), pcr4: new Uint8Array(32) });
+      await succeeded(machine.swarmkeep("device", "enroll", ...authority));
+      const { policy } = JSON.parse(await readFile(machine.file("device/boot.json"), "utf8"));
+      const runAfterBoot = async (): Promise<string> => {
+        await writeFile(machine.file("device/boot.json"), JSON.stringify({ attested: "earlier", policy }));
+        for (const { calls } of mesh.validators) calls.length = 0;
+        return (await machine.runOnce()).stderr;
+      };
+      expect([await runAfterBoot(), machine.hasSentEvidence]).to.deep.equal(["", false]);
+      await chip.tools(`pcrextend 4:sha256=${"01".repeat(32)}`);
+      expect(await runAfterBoot()).to.match(/pcr4.*\(not-attested\)/);
     });
 
     it("keeps the key in the TPM without a policy, through a restart and a renewal, and refuses a new key", async () => {
