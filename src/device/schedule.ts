@@ -10,7 +10,7 @@ import type { Certificate } from "../ca/core/certificate.js";
 import type { Agent, AgentEvent, CertificateOptions } from "./agent-interface.js";
 
 /** Seconds between attempts of a long-running agent after an error. */
-const RETRY_SECONDS = 60;
+export const RETRY_SECONDS = 60;
 /** Revoked devices keep running, and cannot tell a revocation from a hold. Their attempts therefore become rare. */
 const REVOKED_RETRY = { stepSeconds: 10, longestSeconds: 1_800 } as const;
 /**

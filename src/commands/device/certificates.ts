@@ -2,6 +2,7 @@
 import { type Command, Option } from "commander";
 
 import type { Certificate } from "../../ca/core/certificate.js";
+import { RETRY_SECONDS } from "../../device/schedule.js";
 import { isPem, parseSinglePem } from "../../base/encoding/pem.js";
 import { REQUEST_LABELS } from "../../ca/core/x509/pkcs10.js";
 import { hasCode } from "../../base/runtime/errors.js";
@@ -149,6 +150,21 @@ export function onceRegistered<T>(enrol: () => Promise<T>, signal: AbortSignal, 
     signal,
     ...(clock && { clock }),
   });
+}
+
+/** Repeats an enrolment until the device's hold for attestation has ended, and reports each refusal to `onHeld`. */
+export function onceReleased<T>(
+  enrol: () => Promise<T>,
+  onHeld: (error: unknown) => void,
+  signal: AbortSignal,
+  clock?: Clock,
+): Promise<T> {
+  const delayAfter = (error: unknown): number | undefined => {
+    if (!hasCode(error, "on-hold")) return undefined;
+    onHeld(error);
+    return 1_000 * RETRY_SECONDS;
+  };
+  return retry(enrol, { delayAfter, signal, ...(clock && { clock }) });
 }
 
 /** The DER of a request in DER or PEM. */

@@ -29,7 +29,7 @@ import {
 import { collectValidator, parseReason } from "../shared/options.js";
 import { YES, confirmPermanent } from "../shared/terminal.js";
 import { commandTrust, fingerprintOption, parseFingerprint, readObject } from "../shared/trust.js";
-import { onceRegistered, registerCertificateCommands, report } from "./certificates.js";
+import { onceRegistered, onceReleased, registerCertificateCommands, report } from "./certificates.js";
 import { interruptible, withDevice } from "./with-device.js";
 import { registerCoap } from "./coap.js";
 import { type FileOptions, fileSettings, withFileOptions } from "./file-options.js";
@@ -260,13 +260,14 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
     const server =
       address && (await (await import("../../device/tls/file-metrics.js")).serveFileMetrics(common, address, data));
     try {
-      if (isNew) report(context, await onceRegistered(() => agent.enrol({ signal }), signal));
+      const enrol = (): Promise<Certificate> => onceRegistered(() => agent.enrol({ signal }), signal);
+      if (isNew) report(context, await onceReleased(enrol, failed, signal));
       await besideNeighbours(agent, () =>
         keepRunning({ ...common, onCertified: (issued) => report(context, issued) }, signal),
-      ).catch((error: unknown) => {
-        // An interruption is the normal end.
-        if (!signal.aborted) throw error;
-      });
+      );
+    } catch (error) {
+      // An interruption is the normal end.
+      if (!signal.aborted) throw error;
     } finally {
       await server?.close();
     }

@@ -1,12 +1,15 @@
 /** The options for evidence of `device` commands: missing ones, and which of them are stored. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
+import { createInterface } from "node:readline";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
 import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
-import { expectSentence } from "../../cli/command-line.js";
+import { MAIN, PASSPHRASE, expectSentence } from "../../cli/command-line.js";
 import { withoutDiskSynchronisation } from "../../savings.js";
 import { JoiningMachine, succeeded } from "./joining-machine.js";
 
@@ -67,6 +70,20 @@ describe("a device's options for evidence", () => {
     expectSentence(await machine.swarmkeep("device", "enroll", "--file", other), "refused", "code-needed");
     expect(await readFile(machine.file("device/evidence.json"), "utf8")).to.equal(stored);
     expect(machine.has("device/unfinished-evidence.json")).to.equal(false);
+  });
+
+  it("keeps `device run` waiting for the release of a device without a certificate, until it is stopped", async () => {
+    setPolicy();
+    machine.tls.mesh.unattested = 0b10n;
+    expectSentence(await machine.join("--file", kernel), "refused", "on-hold");
+    expectSentence(await machine.runOnce(), "refused", "on-hold");
+    const words = ["device", "run", "--out", machine.file("tls"), "--data", machine.file("device")];
+    const env = { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE };
+    const agent = spawn(process.execPath, [MAIN, ...words], { env, stdio: ["ignore", "ignore", "pipe"] });
+    const ended = once(agent, "exit");
+    for await (const line of createInterface(agent.stderr)) if (line.includes("(on-hold)")) break;
+    agent.kill("SIGTERM");
+    expect(await ended).to.deep.equal([0, null]);
   });
 
   it("lets `device run` finish a join that ended on hold with the options of that join", async () => {
