@@ -8,7 +8,7 @@ import { verdictInWords } from "../../attestation/evidence/words.js";
 import { answerFrom } from "../../base/net/unverified.js";
 import { readIfPresent } from "../../base/runtime/atomic-file.js";
 import { COSE_ALG } from "../../base/statements/cose.js";
-import { agreedByMoreThan } from "../../base/statements/quorum.js";
+import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE, agreedByMoreThan, quorumOf } from "../../base/statements/quorum.js";
 import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { ifValid } from "../../ca/client/roots/ledger-roots.js";
@@ -90,12 +90,13 @@ function lacksOption({ reason, detail }: AttestationRecord): boolean {
   );
 }
 
-/** Returns what most of the answering validators say, if any of them gives a reason. */
+/** Returns the majority's reason, if more than f validators give it: a false `revoked` would have a good device replaced. */
 async function askListing(index: number, endpoints: readonly string[]): Promise<Listing | undefined> {
   const request = { path: proofPath(index, COSE_ALG.bls), signal: AbortSignal.timeout(WAIT_MILLISECONDS) };
   const answers = await Promise.allSettled(endpoints.map((endpoint) => answerFrom(endpoint, request)));
   const said = answers.flatMap((answer) => (answer.status === "fulfilled" && listingIn(answer.value.headers)) || []);
-  return agreedByMoreThan(said.length >> 1, said)[0];
+  const f = endpoints.length < MINIMUM_COMMITTEE ? 0 : quorumOf(Math.min(endpoints.length, MAXIMUM_COMMITTEE)).f;
+  return agreedByMoreThan(Math.max(f, said.length >> 1), said)[0];
 }
 
 /** Returns the stored record, unless it is damaged or known to be under a policy of the device's own choice. */

@@ -29,6 +29,8 @@ const VERDICTS = {
 describe("the reason why a device is listed", () => {
   const privateKey = generateDeviceKey(KEY_TYPE.p256);
   let server: RunningServer;
+  /** A member that sends no header. */
+  let older: RunningServer;
   let ledger: readonly Listing[];
   const bitmap = {
     isRevoked: () => ledger.includes("revoked"),
@@ -41,9 +43,11 @@ describe("the reason why a device is listed", () => {
     const handle = () => ({ body: new Uint8Array(1), headers: listingHeaders(bitmap, 257) });
     const routes = [{ method: "GET", path: `${CA_PATH.drlProof}/:index`, handle }] as const;
     server = await startServer({ port: 0, identity, routes, log: silentLogger });
+    const plain = { ...routes[0], handle: () => ({ body: new Uint8Array(1) }) };
+    older = await startServer({ port: 0, identity, routes: [plain], log: silentLogger });
   });
   after(async () => {
-    await server.close(0);
+    await Promise.all([server.close(0), older.close(0)]);
     await removeScratchFolders();
   });
 
@@ -88,6 +92,13 @@ describe("the reason why a device is listed", () => {
 
   it("blames no hold on a failure under a policy of the device's own choice", async () => {
     expect((await reasonOf(["attestation"], "failed", "11")).cause).to.equal("deadline-missed");
+  });
+
+  it("believes a revocation only if more than f members report it", async () => {
+    ledger = ["revoked"];
+    const [path, saying, silent] = [await scratchFolder(), `127.0.0.1:${server.port}`, `127.0.0.1:${older.port}`];
+    expect((await listingReason(path, 257, [saying, silent, silent, silent])).cause).to.equal("unknown");
+    expect((await listingReason(path, 257, [saying, saying, silent, silent])).cause).to.equal("revoked");
   });
 
   it("judges by the device's record alone if members give no reason", async () => {
