@@ -4,35 +4,24 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import {
-  type Candidate,
-  type Choice,
-  type ChoiceInputs,
-  type Judged,
-  chooseCustodians,
-  nextBest,
-  runnersUp,
-} from "../core/choice.js";
+import { type Choice, type ChoiceInputs, type Judged, chooseCustodians, nextBest, runnersUp } from "../core/choice.js";
 import { targetsOf } from "../core/address.js";
 import { REFRESH, type Target, custodianText } from "../core/mandate.js";
 import { type KeyPlan, defaultThreshold, expectSigners, positionOf, shareCount } from "../core/plan.js";
 import type { KeyRecord } from "../core/record.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { surveyCandidates } from "./candidate-survey.js";
 import { offeredCandidates } from "./candidates.js";
 import type { KeyAccess, NewKey } from "./custody-keys.js";
 import { releaseName } from "./deleted-keys.js";
-import { reasonAgainst, withDevices, withVouchingDevices } from "./eligibility.js";
-import { type Examination, type Examined, examine } from "./examination.js";
+import { withDevices, withVouchingDevices } from "./eligibility.js";
+import { type Examination, type Examined } from "./examination.js";
 import { otherSettings } from "./import/same-settings.js";
 import { type KeySettings, type NamedKeySettings, type OfferedCustodian, newKeyOf, parseTarget } from "./new-key.js";
 import type { ReputationStore } from "./reputation-store.js";
 import { expectUnweighted, weighed } from "./weighing.js";
 import { learnKeys } from "./restoring/learning.js";
-
-/** Total initial trust weight of each of two groups: candidates with a stake, and attested candidates. */
-const GROUP_WEIGHT = 1_000_000;
 
 /**
  * Calls `deal` to create a key with the custodians named in the settings, or with the best candidates. If an
@@ -148,7 +137,7 @@ export interface Ranking {
  */
 export async function judgeCandidates(access: KeyAccess, wanted: Wanted): Promise<Ranking> {
   const offers = wanted.candidates ?? (await onLedger(access, wanted.policies ?? []));
-  const { candidates, examination } = await survey(access, offers, wanted.onlyAttested);
+  const { candidates, examination } = await surveyCandidates(access, offers, wanted.onlyAttested);
   const trust = await (access.custodians.trust as ReputationStore).inputs();
   const byPin = new Map(examination.custodians.map((one) => [bytesToHex(one.target.pin), one]));
   const ranked = chooseCustodians({ count: 0, threshold: 0, candidates, trust }).candidates;
@@ -195,7 +184,7 @@ async function choose(
   const offers = (settings.candidates ?? (await onLedger(access, policies))).filter(
     ({ pin }) => !reserved.has(bytesToHex(pin)),
   );
-  const surveyed = await survey(access, offers, onlyAttested);
+  const surveyed = await surveyCandidates(access, offers, onlyAttested);
   // Without the ledger, a machine on hold could be chosen.
   if (surveyed.examination.failure !== undefined) throw surveyed.examination.failure;
   const candidates = surveyed.candidates.map((one) => ({ ...one, problem: failed.get(one.pin) ?? one.problem }));
@@ -232,78 +221,6 @@ async function onLedger({ folder }: KeyAccess, policies: readonly Uint8Array[]):
     code: "no-candidates",
     advice: "Run `swarmkeep keys init --mesh mesh.json`, or name candidates in a file with --candidates.",
   });
-}
-
-/**
- * Examines all candidates, and records their reports in the reputation store.
- * @throws the examination's failure, if there is a requirement
- */
-async function survey(access: KeyAccess, offers: readonly OfferedCustodian[], requirement: Wanted["onlyAttested"]) {
-  const examination = await examine(access, offers, requirement);
-  if (requirement !== undefined && examination.failure !== undefined) throw examination.failure;
-  // An answer counts as service only here, or the checks of `keys run` would earn trust without a single operation.
-  for (const { target, answer } of examination.custodians)
-    if (answer) access.custodians.trust?.note(target.pin, { kind: "correct", milliseconds: answer.latency });
-  const answers = examination.custodians.flatMap(({ target, answer }) => (answer ? { target, ...answer.beacon } : []));
-  const reports = new Map(answers.map(({ target, observations }) => [bytesToHex(target.pin), observations]));
-  const candidates = examination.custodians.map(candidateOf);
-  // Seeds are the initial trust weights of staked or attested candidates. A list from a file has no stakes, so keep the
-  // stored seeds if there are no new ones.
-  const seeds = seedsOf(offers, new Set(candidates.flatMap(({ pin, isAttested }) => (isAttested ? pin : []))));
-  await access.custodians.trust?.learn(seeds.size === 0 ? { reports } : { reports, seeds });
-  return {
-    candidates: requirement === undefined ? candidates : oneForEachDevice(candidates, examination.custodians),
-    examination,
-  };
-}
-
-function candidateOf(examined: Examined<OfferedCustodian>): Candidate {
-  const { target, answer, silence, attestation } = examined;
-  const { endpoint, operator } = target;
-  const known = { pin: bytesToHex(target.pin), endpoint, operator, attestation: attestation.state };
-  if (answer === undefined) return { ...known, problem: reasonAgainst(examined) ?? silence };
-  const { beacon, isCustomer, latency, bandwidth } = answer;
-  const { version, load, region, attestation: shown } = beacon;
-  const isAttested = (shown !== null && target.isAttestedBy?.(shown, seconds(systemClock))) || undefined;
-  const problem = isCustomer ? reasonAgainst(examined) : "it does not accept this client as a customer";
-  return {
-    ...known,
-    version,
-    load,
-    region: region === "" ? undefined : region,
-    latency: Math.round(latency),
-    bandwidth,
-    isAttested,
-    problem,
-  };
-}
-
-/** Keeps the first usable candidate for which a device vouches, since a key takes only one. */
-function oneForEachDevice(candidates: readonly Candidate[], examined: readonly Examined[]): readonly Candidate[] {
-  const taken = new Set<number | undefined>();
-  return candidates.map((one, i) => {
-    const device = examined[i]?.attestation.device;
-    if (one.problem !== undefined) return one;
-    if (taken.has(device)) return { ...one, problem: `device ${device} vouches for another candidate too` };
-    taken.add(device);
-    return one;
-  });
-}
-
-/**
- * Computes initial trust weights. Staked candidates split one `GROUP_WEIGHT` in proportion to their stakes, and
- * attested candidates split another equally.
- */
-function seedsOf(offers: readonly OfferedCustodian[], attested: ReadonlySet<string>): ReadonlyMap<string, number> {
-  const total = offers.reduce((sum, { stake = 0n }) => sum + stake, 0n);
-  const seeds = new Map<string, number>();
-  for (const { pin: key, stake = 0n } of offers) {
-    const pin = bytesToHex(key);
-    const byStake = total === 0n ? 0 : Number((BigInt(GROUP_WEIGHT) * stake) / total);
-    const weight = byStake + (attested.has(pin) ? Math.round(GROUP_WEIGHT / attested.size) : 0);
-    if (weight > 0) seeds.set(pin, weight);
-  }
-  return seeds;
 }
 
 function tooFew({ candidates }: Choice, found: number, count: number, isAttested: boolean): SwarmkeepError {

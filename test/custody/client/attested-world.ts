@@ -20,6 +20,7 @@ import { connected } from "../../../src/custody/client/access.js";
 import type { KeyAccess } from "../../../src/custody/client/custody-keys.js";
 import { KeyFolder } from "../../../src/custody/client/key-folder.js";
 import { custodianText } from "../../../src/custody/core/mandate.js";
+import { recordTrust } from "../../../src/custody/client/machines.js";
 import type { AttestationRequirement } from "../../../src/custody/core/attested.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
@@ -64,7 +65,7 @@ export async function attestedWorld() {
     rpc: [served.url],
     attestationLog: await log.getAddress(),
   };
-  const externalAad = await withLedger(file, async (ledger) => ledger.separator("anchor"));
+  const trust = await withLedger(file, recordTrust);
   const start = await networkHelpers.takeSnapshot();
 
   const path = await scratchFolder();
@@ -99,7 +100,7 @@ export async function attestedWorld() {
       policy: REQUIREMENT.policy,
       ...changes,
     });
-    return encodeAttestationRecord(payload, blstBls.sign(secret, attestationToSign(externalAad, payload)));
+    return encodeAttestationRecord(payload, blstBls.sign(secret, attestationToSign(trust.externalAad, payload)));
   }
   /** Returns the voucher of a device for custodian i. */
   const voucher = (i: number, index = FIRST_DEVICE + i, shown = record(index), signer = index): Uint8Array =>
@@ -117,6 +118,7 @@ export async function attestedWorld() {
     heir: withMesh(clients[1]),
     withoutMesh: clients[0],
     withMesh,
+    trust,
     clock,
     server,
     record,

@@ -8,6 +8,8 @@ import { expect } from "chai";
 import { getBytes, sha256 } from "ethers";
 
 import type { SwarmkeepError } from "../../../src/base/runtime/errors.js";
+import { idleAttested } from "../../../src/commands/custody/attested-options.js";
+import { isAccepted } from "../../../src/custody/client/candidates.js";
 import { judgeCandidates } from "../../../src/custody/client/choosing.js";
 import { type KeyAccess, type Rotation, followed, storedRecord } from "../../../src/custody/client/custody-keys.js";
 import { attestationWarnings, keyStanding } from "../../../src/custody/client/key-standing.js";
@@ -212,6 +214,17 @@ describe("keys for attested machines", () => {
       "14 vouched behind",
       "15 vouched behind",
     ]);
+  });
+
+  it("warns that --attested has no effect unless a candidate's pass has raised its trust", async () => {
+    const warningAfter = async (policy: Uint8Array) => {
+      const accepted = { device: 10n, accepted: new Set([bytesToHex(policy)]), trust: world.trust };
+      const isAttestedBy = (shown: Uint8Array, nowSeconds: number) => isAccepted(shown, { ...accepted, nowSeconds });
+      const judged = await judgeCandidates(world.owner, { candidates: [{ ...world.target(0, 10), isAttestedBy }] });
+      return idleAttested({ attested: [bytesToHex(policy)] }, judged.candidates)?.message;
+    };
+    expect(await warningAfter(NEXT_REQUIREMENT.policy)).to.contain("no candidate shows a current pass");
+    expect(await warningAfter(REQUIREMENT.policy)).to.equal(undefined);
   });
 
   it("imports a key only to attested machines, and repeats the import only with the same requirement", async () => {
