@@ -26,7 +26,7 @@ export async function parseRequirement(
       kind: "usage",
       code: "bad-requirement",
       advice:
-        "Write the fleet's name or number, a colon, and the digest that `swarmkeep attest policy check ...` prints for its policy.",
+        "Write the fleet's number, a colon, and the digest that `swarmkeep attest policy set ...` has printed. At its registrar, the fleet's name works too.",
     });
   }
   const policy = parseHex(digest, "the digest of --only-attested", 32);

@@ -53,12 +53,13 @@ async function show(context: CommandContext, access: KeyAccess, name: string, ou
     descendsByMandate(record.plan, known.plan) ? [known, record] : [record],
   );
   const described = reports.map((report, i) => describeCustodian(report, custodians[i] as Examined));
+  const listed = await listing(context, access, record);
   printKey(
     context,
     name,
     record,
     {
-      ...(await listing(context, access, record)),
+      ...listed,
       customer: toHex0x(record.plan.customer),
       onlyAttested: requirement && requirementText(requirement),
       policy: describePolicy(record.plan.policy),
@@ -69,6 +70,7 @@ async function show(context: CommandContext, access: KeyAccess, name: string, ou
       warnings: warnings.length === 0 ? undefined : warnings.map(({ message }) => message),
     },
     {
+      ...(listed.waiting !== undefined && { directory: "has an earlier version" }),
       replaced: replaced.flatMap(({ custodian, by, version }) => [custodian, `  by ${by}, in version ${version}`]),
       custodians: described.map(({ milliseconds, ...one }, i) => ({
         ...one,
@@ -95,7 +97,7 @@ async function listing(context: CommandContext, { directory }: KeyAccess, record
   return {
     directory: state,
     waiting: isWaiting
-      ? `the shares of version ${listed} work until the customer lists version ${version}: ${context.next("keys run")}`
+      ? `the shares of version ${listed} work until the customer lists version ${version}, as \`${context.next("keys run")}\` does every half hour`
       : undefined,
   };
 }

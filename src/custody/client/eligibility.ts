@@ -137,10 +137,21 @@ async function eligible(
   throw new SwarmkeepError(`only attested machines may have shares of this key (${reasons.join("; ")})`, {
     kind: "refused",
     code: "custodian-unattested",
-    advice:
-      "Name other custodians, or replace those of an existing key with `swarmkeep keys rotate NAME --without PIN`. A machine vouches by `swarmkeep device run --vouch-for PIN ...`, whose file custodian.voucher goes to `swarmkeep custodian init --attestation FILE`.",
+    advice: remedyFor(refused, requirement),
     details: { custodians: refused.map(({ target }) => target.endpoint) },
   });
+}
+
+function remedyFor(refused: readonly Examined[], { policy }: AttestationRequirement): string {
+  const isBehind = ({ exclusion, attestation }: Examined): boolean =>
+    exclusion === undefined && attestation.state === "vouched" && !equalBytes(attestation.policy ?? policy, policy);
+  if (refused.every(isBehind)) {
+    return "Try again when these machines have attested under the new policy. Their agents do so within six hours, or at once after a restart.";
+  }
+  if (refused.every(({ attestation: { state }, exclusion }) => !exclusion && ["none", "unvouched"].includes(state))) {
+    return "On each such machine, run `swarmkeep device run --vouch-for PIN ...` with its own custodian's pin, and give the file custodian.voucher to `swarmkeep custodian init --attestation FILE`.";
+  }
+  return "Have these machines repaired, or name other custodians. For an existing key, `swarmkeep keys rotate NAME --without PIN` removes one.";
 }
 
 /** Returns why an examined custodian may not get shares; undefined if it may. */

@@ -97,7 +97,8 @@ function withoutStandby(name: string): SwarmkeepError {
   return new SwarmkeepError(`${name} has no standby custodian left, so the next machine that fails keeps its share`, {
     kind: "refused",
     code: "standby-missing",
-    advice: "Name another one with `swarmkeep keys rotate NAME --standby CUSTODIAN`.",
+    advice:
+      "Name another one with `swarmkeep keys rotate NAME --standby CUSTODIAN`. Repeat that command after its approval and the delay.",
     details: { name },
   });
 }

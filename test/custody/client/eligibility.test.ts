@@ -268,7 +268,7 @@ describe("keys for attested machines", () => {
     await create();
     await world.setPolicy(NEXT_APPRAISAL);
     await expectRefusal(rotate(), "policy-changed", `--only-attested 1:${sha256(NEXT_APPRAISAL)}`);
-    await expectRefusal(rotate({ onlyAttested: NEXT_REQUIREMENT }), "custodian-unattested", "another policy");
+    await expectRefusal(rotate({ onlyAttested: NEXT_REQUIREMENT }), "custodian-unattested", "after a restart");
     expect(await requirementAt(world.owner)).to.deep.equal(REQUIREMENT);
     for (const i of [0, 1, 2])
       await world.show(i, world.voucher(i, 10 + i, world.record(10 + i, { policy: NEXT_REQUIREMENT.policy })));
@@ -296,7 +296,7 @@ describe("keys for attested machines", () => {
     const restored = world.withMesh(world.owner, {}, backup);
     await world.show(4, undefined);
     const custodians = [world.named(4, 14)];
-    await expectRefusal(keysOf(restored).rotate(name, { custodians }), "custodian-unattested", "no machine vouches");
+    await expectRefusal(keysOf(restored).rotate(name, { custodians }), "custodian-unattested", "--vouch-for PIN");
   });
 
   it("regains a requirement that is newer than its backup, although a custodian replays an older label", async () => {
