@@ -5,6 +5,7 @@ import { basename, join } from "node:path";
 
 import { expect } from "chai";
 
+import { serverModules } from "../../scripts/tooling/packages/agent-bundle.js";
 import { NODE, PKCS11, unpack } from "../../scripts/tooling/packages/downloads.js";
 import { ENGINES, type Engine, modulesOf } from "../../scripts/tooling/packages/engines.js";
 import { readSource } from "../../scripts/tooling/packages/files.js";
@@ -35,6 +36,12 @@ describe("the Debian packages", () => {
 
   it("suggest tpm2-tools for the agent, which attests with them", () => {
     expect(programControl("swarmkeep-agent", "arm64", []).relations).to.include({ Suggests: "tpm2-tools" });
+  });
+
+  it("keep all modules of the commands `swarmkeep device` in the agent", async () => {
+    const omitted = [...(await serverModules())];
+    expect(omitted.join()).to.contain("/src/commands/mesh/");
+    expect(omitted.filter((path) => path.includes("/src/commands/device/"))).to.deep.equal([]);
   });
 
   it("give the agent only the units, the user and the folders of a device", () => {

@@ -59,7 +59,8 @@ async function bundle(plugin: Plugin, folder?: string): Promise<void> {
   });
 }
 
-async function serverModules(): Promise<Set<string>> {
+/** Returns the paths of the modules that the agent lacks. */
+export async function serverModules(): Promise<Set<string>> {
   const found = new Set<string>();
   await bundle({
     name: "find-server-modules",

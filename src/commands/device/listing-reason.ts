@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { ENDORSEMENT_AUTHORITY } from "../../attestation/evidence/evidence.js";
+import { unlessRefused } from "../../attestation/evidence/vendor-certificate.js";
 import { verdictInWords } from "../../attestation/evidence/words.js";
 import { answerFrom } from "../../base/net/unverified.js";
 import { readIfPresent } from "../../base/runtime/atomic-file.js";
@@ -11,7 +12,6 @@ import { COSE_ALG } from "../../base/statements/cose.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE, agreedByMoreThan, quorumOf } from "../../base/statements/quorum.js";
 import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
-import { ifValid } from "../../ca/client/roots/ledger-roots.js";
 import {
   ATTESTATION_REASON,
   type AttestationRecord,
@@ -102,7 +102,7 @@ async function askListing(index: number, endpoints: readonly string[]): Promise<
 /** Returns the stored record, unless it is damaged or known to be under a policy of the device's own choice. */
 async function fleetRecord(path: string): Promise<AttestationRecord | undefined> {
   const stored = await readIfPresent(join(path, "attestation.cbor"));
-  const record = stored && ifValid(() => decodeAttestationRecord(stored));
+  const record = stored && unlessRefused(() => decodeAttestationRecord(stored));
   const policy = await lastFleetPolicy(path);
   return record && (policy === undefined || policy === bytesToHex(record.policy)) ? record : undefined;
 }
