@@ -13,6 +13,7 @@
  *   It then builds and runs the archives of swarmkeep-lite (test/deploy/lite-archives.soak.ts).
  * `npm run soak -- --rebuild`: builds the packages as another site would, and compares them with those in `packages`.
  * `npm run soak -- --production`: the page "Go to production" on eight Debian containers, with the packages in `packages`.
+ * `npm run soak -- --other-parts`: "Turn on the other parts" and "Custodians on attested machines" on those containers.
  * `npm run soak -- --operations upkeep`: the operators' guides on those containers (test/deploy/production). The others
  *   are `stolen-site`, `stolen-registrar`, `stored` and `all`.
  * `npm run soak -- --alerts plain`: Prometheus watches a new mesh for two hours. `p256` adds that issuer.
@@ -49,6 +50,7 @@ const options = {
   packages: { type: "boolean" },
   rebuild: { type: "boolean" },
   production: { type: "boolean" },
+  "other-parts": { type: "boolean" },
   operations: { type: "string" },
   alerts: { type: "string" },
   floods: { type: "boolean" },
@@ -64,6 +66,7 @@ const {
   packages,
   rebuild,
   production,
+  "other-parts": otherParts,
   operations,
   alerts,
   floods,
@@ -82,6 +85,7 @@ for (const [name, value] of Object.entries(values)) {
 if (consortium !== undefined) await consortiumLife(consortium);
 else if (units) for (const name of ["swarmkeep-as", "units"]) runTests(`test/deploy/${name}.soak.ts`);
 else if (production) runTests("test/deploy/production.soak.ts");
+else if (otherParts) runTests("test/deploy/other-parts.soak.ts");
 else if (operations !== undefined) operate(operations);
 else if (alerts !== undefined) watchAlerts(alerts);
 else if (floods) runTests("test/chain/flood/ledger.soak.ts");
@@ -128,6 +132,7 @@ async function consortiumLife(version) {
       packages,
       rebuild,
       production,
+      "other-parts": otherParts,
       operations,
       alerts,
       floods,

@@ -13,6 +13,7 @@ import type { Container } from "./container.js";
 /** Without this variable, systemd opens /dev/tpmrm0. */
 const VARIABLE = "SYSTEMD_TPM2_DEVICE";
 const SOCKETS = "/run/software-tpm";
+const ADDRESS = `swtpm:path=${SOCKETS}/tpm`;
 const STARTUP = 0x144;
 /** TPM2_FlushContext for each of swtpm's three slots for sessions. */
 const FLUSHES = [0, 1, 2].map((slot) => Buffer.from(`80010000000e000001650200000${slot}`, "hex"));
@@ -42,6 +43,18 @@ export function relayTo(path: string): Server {
   });
 }
 
+/**
+ * Points the container's commands and its device agent at its TPM. Only root and the group `tss` can use it, as udev
+ * arranges for /dev/tpmrm0. That group comes with tpm2-tools.
+ */
+export async function offerTpmToAgent(container: Container): Promise<void> {
+  container.variables["TPM2TOOLS_TCTI"] = ADDRESS;
+  await container.run(`chgrp -R tss ${SOCKETS}; chmod 750 ${SOCKETS}; chmod 660 ${SOCKETS}/*
+    printf '[Service]\\nEnvironment=TPM2TOOLS_TCTI=${ADDRESS}\\n' |
+      install -D -m 644 /dev/stdin /etc/systemd/system/swarmkeep-device.service.d/software-tpm.conf
+    systemctl daemon-reload`);
+}
+
 export class ContainerTpm {
   readonly #process: ChildProcess;
   readonly #relay: Server;
@@ -62,9 +75,8 @@ export class ContainerTpm {
     await eventually("swtpm listens", async () => (existsSync(server) && existsSync(control)) || undefined);
     const relay = relayTo(server).listen(join(sockets, "tpm"));
     await once(relay, "listening");
-    const device = `swtpm:path=${SOCKETS}/tpm`;
-    container.options.push(`--bind=${sockets}:${SOCKETS}`, `--setenv=${VARIABLE}=${device}`);
-    container.variables[VARIABLE] = device;
+    container.options.push(`--bind=${sockets}:${SOCKETS}`, `--setenv=${VARIABLE}=${ADDRESS}`);
+    container.variables[VARIABLE] = ADDRESS;
     return new ContainerTpm(process, relay);
   }
 

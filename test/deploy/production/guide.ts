@@ -19,21 +19,27 @@ export class Guide {
   /** The machine on which a step has written each file. */
   readonly #written = new Map<string, string>();
 
-  /** @param page a file in docs/operate, without its extension */
+  /** @param page a path, or the name of a file in docs/operate without its extension */
   constructor(mesh: ProductionMesh, page: string, section: string, cast: Cast = {}) {
     this.#mesh = mesh;
     this.#cast = { ...USUAL_CAST, ...cast };
-    this.#steps = stepsOf(`docs/operate/${page}.md`).filter((step) => step.section === section);
-    if (this.#steps.length === 0) throw new Error(`${page}.md has no commands under "${section}"`);
+    const path = page.endsWith(".md") ? page : `docs/operate/${page}.md`;
+    this.#steps = stepsOf(path).filter((step) => step.section === section);
+    if (this.#steps.length === 0) throw new Error(`${path} has no commands under "${section}"`);
   }
 
   /** Follows the steps up to the next one that contains `text`, or else all. @returns the screens of the last one */
   async followThrough(text?: string): Promise<string[]> {
+    let screens: string[] = [];
+    for (const step of this.takeThrough(text)) screens = await this.#follow(step);
+    return screens;
+  }
+
+  /** Removes those steps and returns them, for a caller that follows them in another order. */
+  takeThrough(text?: string): Step[] {
     const count = text === undefined ? this.#steps.length : this.#steps.findIndex((one) => one.text.includes(text)) + 1;
     if (count === 0) throw new Error(`the guide has no further step with ${text}`);
-    let screens: string[] = [];
-    for (const step of this.#steps.splice(0, count)) screens = await this.#follow(step);
-    return screens;
+    return this.#steps.splice(0, count);
   }
 
   async #follow(step: Step): Promise<string[]> {

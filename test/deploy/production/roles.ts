@@ -5,9 +5,11 @@ const ROLES = {
   registrar: "registrar",
   gateway: "device",
   device: "device",
+  // A person's own computer, whose commands need no role's user.
+  workstation: "none",
 } as const;
 
-/** A row of the page's table of machines. */
+/** A row of the page's table of machines, or a workstation. */
 export type Task = keyof typeof ROLES;
 
 export const taskOf = (name: string): Task =>
@@ -16,7 +18,9 @@ export const taskOf = (name: string): Task =>
 /** Returns the machine's role for `swarmkeep-as`. */
 export const roleOf = (name: string): string => ROLES[taskOf(name)];
 
-export const isServer = (name: string): boolean => roleOf(name) !== "device";
+export const isServer = (name: string): boolean => !["device", "none"].includes(roleOf(name));
 
-export const packagesOf = (name: string): string[] =>
-  isServer(name) ? ["swarmkeep", "swarmkeep-engines"] : ["swarmkeep-agent"];
+export function packagesOf(name: string): string[] {
+  if (taskOf(name) === "workstation") return ["swarmkeep"];
+  return isServer(name) ? ["swarmkeep", "swarmkeep-engines"] : ["swarmkeep-agent"];
+}

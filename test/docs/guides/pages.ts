@@ -20,8 +20,10 @@ export const ON_FOUNDED_MESH = [
 
 /** Followed after those pages on their mesh, with an emulated TPM. */
 export const ATTESTATION = "docs/options/attestation.md";
-/** Followed likewise, with stand-ins for the units of "Go to production". */
+/** Followed likewise, with stand-ins for the units of "Go to production", and with those by other-parts.soak.ts. */
 export const MORE_PARTS = "docs/begin/more-parts.md";
+/** Followed on the containers of "Go to production" by test/deploy/other-parts.soak.ts. */
+export const ATTESTED_CUSTODY = "docs/options/attested-custody.md";
 
 /** Steps of those pages that need the packages, or a ledger of the mesh's own with epochs. */
 export const ONLY_IN_PRODUCTION = {
@@ -53,6 +55,3 @@ export const ON_STORED_UP = { page: "docs/operate/upgrade.md", section: "The mes
 
 /** Followed on the mesh of `up` by test/e2e/attested-custody.test.ts. */
 export const WATCHING_A_REPAIR = "docs/options/watch-a-repair.md";
-
-/** Followed on the containers of "Go to production". */
-export const ATTESTED_CUSTODY = "docs/options/attested-custody.md";
