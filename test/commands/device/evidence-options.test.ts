@@ -72,7 +72,7 @@ describe("a device's options for evidence", () => {
     expect(machine.has("device/unfinished-evidence.json")).to.equal(false);
   });
 
-  it("keeps `device run` waiting for the release of a device without a certificate, until it is stopped", async () => {
+  it("has `device run` wait for the release of a join that ended on hold, and finish it with that join's options", async () => {
     setPolicy();
     machine.tls.mesh.unattested = 0b10n;
     expectSentence(await machine.join("--file", kernel), "refused", "on-hold");
@@ -84,12 +84,6 @@ describe("a device's options for evidence", () => {
     for await (const line of createInterface(agent.stderr)) if (line.includes("(on-hold)")) break;
     agent.kill("SIGTERM");
     expect(await ended).to.deep.equal([0, null]);
-  });
-
-  it("lets `device run` finish a join that ended on hold with the options of that join", async () => {
-    setPolicy();
-    machine.tls.mesh.unattested = 0b10n;
-    expectSentence(await machine.join("--file", kernel), "refused", "on-hold");
     expect(machine.has("device/evidence.json")).to.equal(false);
     machine.tls.mesh.unattested = 0n;
     await succeeded(machine.runOnce());
