@@ -447,8 +447,11 @@ describe("a transit key as one key", () => {
       return { ...honest, ask };
     };
     const custodians = new Proxy(owner.custodians, {
-      get: (client, name: "coordination") =>
-        name === "coordination" ? coordination : client[name as "close"].bind(client),
+      get(client, name: keyof typeof owner.custodians) {
+        const member = client[name];
+        if (name === "coordination") return coordination;
+        return typeof member === "function" ? member.bind(client) : member;
+      },
     });
     const late = await rotateKey({ ...owner, custodians }, "for-overtaken", joined).then(() => "it worked", String);
     await arrival;
