@@ -43,9 +43,10 @@ async function show(context: CommandContext, access: KeyAccess, name: string, ou
   const known = await storedRecord(folder, name);
   const record = await currentRecord(folder, name);
   if (out !== undefined) await writeOutput(out, encodeRecord(record), PUBLIC_FILE);
-  const [reports, { requirement, custodians, warnings }] = await Promise.all([
+  const [reports, { requirement, custodians, warnings }, listed] = await Promise.all([
     inspectKey(access, record),
     keyStanding(access, name, record),
+    listing(context, access, record),
   ]);
   for (const warning of warnings) warnAfterSuccess(context, warning);
   const replaced = await replacementsOf(
@@ -53,7 +54,6 @@ async function show(context: CommandContext, access: KeyAccess, name: string, ou
     descendsByMandate(record.plan, known.plan) ? [known, record] : [record],
   );
   const described = reports.map((report, i) => describeCustodian(report, custodians[i] as Examined));
-  const listed = await listing(context, access, record);
   printKey(
     context,
     name,
