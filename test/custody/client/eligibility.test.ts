@@ -357,6 +357,18 @@ describe("keys for attested machines", () => {
     }
   });
 
+  it("chooses no custodians for an ordinary key while the ledger does not say which are on hold", async () => {
+    await world.hold(2);
+    const offers = candidates().map((_, i) => world.target(i, 10 + i));
+    const restore = world.refuseCalls();
+    try {
+      const creation = keysOf(world.owner).create(name, { custodians: 3, candidates: offers });
+      expect(await codeOf(creation)).to.equal("attestation-unchecked");
+    } finally {
+      restore();
+    }
+  });
+
   it("refuses to rotate a key whose stored requirement is damaged, until the customer names it again", async () => {
     const { plan } = await create();
     await writeFile(join(world.owner.folder.path, "attested", bytesToHex(plan.keyId)), "1:0x12");
