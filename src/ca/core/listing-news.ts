@@ -1,4 +1,4 @@
-/** The header in which members tell a device why the revocation list names it (docs/protocol/agent.md, section 6). */
+/** The header in which members report why a device is on the revocation list (docs/protocol/agent.md, section 6). */
 
 export const LISTING_HEADER = "swarmkeep-listed";
 

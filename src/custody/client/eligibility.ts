@@ -74,7 +74,7 @@ export async function expectEligibleRotation(
   if (wanted !== undefined && roleOf(plan.keyId) === "subkey") throw ofSubkey();
   if (wanted === null) return;
   const main = await governingPlan(access, before);
-  // Ordinary keys may have many subkeys, and their main key's resharing has asked the custodians already.
+  // The main key's resharing has already asked the custodians for the requirement, so its subkeys only read the folder.
   const reading = followsMain ? readRequirement(access.folder, main.keyId) : requirementOf(access, main);
   const stored = await (wanted === undefined ? reading : reading.catch(() => undefined));
   const requirement = wanted ?? stored;

@@ -25,7 +25,7 @@ interface Answer {
   readonly isCustomer: boolean;
   /** Milliseconds. */
   readonly latency: number;
-  /** Bytes a second. */
+  /** Bytes per second. */
   readonly bandwidth: number;
 }
 

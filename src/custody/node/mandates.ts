@@ -38,7 +38,7 @@ export interface MandatesOptions {
 
 type FollowedKey = Pick<KnownKey, "customer" | "targets">;
 
-/** Why a custodian is to be replaced. A registrar's hold is no reason: it is meant to be undone. */
+/** Why a custodian is to be replaced. A registrar's hold does not count, since it is meant to be undone. */
 export type Reason = "lie" | Exclude<Exclusion, "held"> | "silent";
 
 /** Accept a refresh this much early, because custodians' clocks and storage times differ. */

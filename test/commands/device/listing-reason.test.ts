@@ -72,7 +72,7 @@ describe("the reason why a device is listed", () => {
     return listingReason(path, 257, [`127.0.0.1:${server.port}`]);
   }
 
-  it("tells a failed attestation from a missed deadline and from a release that is under way", async () => {
+  it("distinguishes a failed attestation from a missed deadline and from a release that is under way", async () => {
     expect((await reasonOf(["attestation"], "failed")).reason).to.contain("the measurement pcr4");
     for (const last of ["expired", undefined] as const) {
       const { cause, remedy } = await reasonOf(["attestation"], last);
