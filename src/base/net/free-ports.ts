@@ -25,7 +25,8 @@ const ATTEMPTS = 100;
 const reserved = new Set<number>();
 
 /**
- * Finds `count` consecutive ports that are not in use. `first` chooses where the search starts, in [low, high).
+ * Finds `count` consecutive ports that are not in use, and that no earlier call has returned. `first` chooses where the
+ * search starts, in [low, high).
  * @throws Error after a hundred unsuccessful attempts
  */
 export async function freePorts(
@@ -36,7 +37,7 @@ export async function freePorts(
   for (let attempt = 1; attempt <= ATTEMPTS; attempt++) {
     const start = first(low, high - count + 1);
     const ports = Array.from({ length: count }, (_, index) => start + index);
-    if (await reservePorts(ports)) return ports;
+    if (!ports.some((port) => reserved.has(port)) && (await reservePorts(ports))) return ports;
   }
   throw new Error(`no ${count} ports in a row are free between ${low} and ${high - 1}`);
 }
@@ -59,13 +60,14 @@ export async function reservePorts(ports: readonly number[]): Promise<boolean> {
  * @returns false if another process has reserved the port
  */
 async function reserve(port: number): Promise<boolean> {
-  if (process.platform !== "linux" || reserved.has(port)) return true;
-  const marker = createServer((socket) => socket.destroy()).unref();
-  try {
-    await once(marker.listen(`\0swarmkeep-port-${port}`), "listening");
-  } catch (error) {
-    // A sandbox may forbid such sockets.
-    return systemCode(error) !== "EADDRINUSE";
+  if (process.platform === "linux" && !reserved.has(port)) {
+    const marker = createServer((socket) => socket.destroy()).unref();
+    try {
+      await once(marker.listen(`\0swarmkeep-port-${port}`), "listening");
+    } catch (error) {
+      // A sandbox may forbid such sockets.
+      if (systemCode(error) === "EADDRINUSE") return false;
+    }
   }
   reserved.add(port);
   return true;

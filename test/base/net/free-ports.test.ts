@@ -1,4 +1,5 @@
 import { spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { type Server, createServer } from "node:net";
 
@@ -29,13 +30,18 @@ describe("ports for servers that start later", () => {
     }
   });
 
-  it("are all free: a range with a used one is skipped", async () => {
-    const row = await freePorts(6);
-    const [start = 0] = row;
-    await take(start + 2);
-    const starts = [start, start + 3];
-    expect(await freePorts(3, () => starts.shift() ?? 0)).to.deep.equal([start + 3, start + 4, start + 5]);
+  it("a range with a port that is in use is skipped", async () => {
+    // Below the ports that are drawn, so that no process has reserved it.
+    await take(11_999);
+    const starts = [11_998];
+    expect(await freePorts(2, (low, high) => starts.shift() ?? randomInt(low, high))).not.to.include(11_999);
     expect(starts).to.deep.equal([]);
+  });
+
+  it("a port is not returned twice, although its server has yet to start", async () => {
+    const [port = 0] = await freePorts(1);
+    const starts = [port];
+    expect(await freePorts(1, (low, high) => starts.shift() ?? randomInt(low, high))).not.to.include(port);
   });
 
   it("are refused if no range is free", async () => {
