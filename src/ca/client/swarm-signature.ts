@@ -99,16 +99,32 @@ export function openValidators(ledger: MeshLedger): Promise<Validators> {
   return retryWhileBehind(() => openOnce(ledger));
 }
 
-/** Repeats `open` while the cause of its error is that validators still serve the previous generation's list. */
+/** Repeats `open` while the cause of its error is that validators have yet to serve the list of the keys in office. */
 export function retryWhileBehind<T>(open: () => Promise<T>): Promise<T> {
   const delayAfter = (error: unknown): number | undefined =>
     error instanceof SwarmkeepError && isBehind(error.cause) ? HANDOVER.pauseMilliseconds : undefined;
   return retry(open, { attempts: HANDOVER.attempts, delayAfter });
 }
 
-/** Whether a bundle has the keys before those in office, as all have until a new generation signs its first list. */
+function noListYet(): SwarmkeepError {
+  return new SwarmkeepError("the committee has not signed its list yet", {
+    kind: "network",
+    code: "no-committee",
+    advice: "Try again in a few seconds.",
+  });
+}
+
+/** Whether a member has the previous keys' list or none, as all have until a generation signs its first list. */
 export function isBehind(problem: unknown): boolean {
-  return problem instanceof SwarmkeepError && problem.code === "generation-old";
+  return problem instanceof SwarmkeepError && ["generation-old", "no-committee"].includes(problem.code);
+}
+
+/** Returns an error of `isBehind` if a member has yet to read the certificate that the ledger has for the keys in office. */
+async function unreadCertificate({ contracts }: MeshLedger, errors: readonly unknown[]): Promise<unknown> {
+  const error = errors.find((one) => one instanceof SwarmkeepError && one.code === "no-bundle");
+  if (error === undefined) return undefined;
+  const isCertified = BigInt(await contracts.anchor.certificateHash(await contracts.groupKeys.generation())) !== 0n;
+  return isCertified ? noListYet() : undefined;
 }
 
 async function openOnce(ledger: MeshLedger): Promise<Validators> {
@@ -125,10 +141,7 @@ async function openOnce(ledger: MeshLedger): Promise<Validators> {
     try {
       const bundle = await fetchFrom(contact, WHOLE_BUNDLE, MAXIMUM_BUNDLE_LENGTH);
       const trust = trustUnderLedger(bundle, ledger.mesh, office, { bls: blstBls, device: nativeSignatures });
-      if (trust.committee === undefined) {
-        problems.add("the committee has not signed its list yet");
-        continue;
-      }
+      if (trust.committee === undefined) throw noListYet();
       const { epoch, members } = trust.committee;
       const listed = contacts.filter(
         (one) => listedMember(members, one)?.endpoint === listedEndpoint(one.endpoint),
@@ -148,7 +161,7 @@ async function openOnce(ledger: MeshLedger): Promise<Validators> {
     kind: "network",
     code: "no-committee",
     advice: "Start the validators, wait for their key ceremony, and run `swarmkeep mesh certify`.",
-    cause: errors.findLast(isBehind),
+    cause: errors.findLast(isBehind) ?? (await unreadCertificate(ledger, errors)),
   });
 }
 

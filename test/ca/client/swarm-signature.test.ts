@@ -3,6 +3,7 @@ import { expect } from "chai";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { refused } from "../../../src/base/statements/errors.js";
 import { type Validators, gatherSwarmSignature, openValidators } from "../../../src/ca/client/swarm-signature.js";
+import { notCertified } from "../../../src/ca/node/issuing/authority.js";
 import { startTlsMesh } from "../../device/tls-mesh.js";
 import { codeOf } from "../../errors.js";
 import { ledgerOf } from "./office-ledger.js";
@@ -42,6 +43,29 @@ describe("a command's request for a swarm signature", () => {
     } finally {
       await tls.close();
     }
+  });
+
+  /** Opens a mesh whose members have `fault` at their first request. @returns the error's code, or "done" */
+  async function openAfter(fault: "no list" | "no certificate", isCertified: boolean): Promise<unknown> {
+    const tls = await startTlsMesh();
+    for (const member of tls.mesh.validators) {
+      member.onCall = () => {
+        const isFirst = member.calls.length === 1;
+        if (isFirst && fault === "no certificate") throw notCertified();
+        member.misbehaviour = isFirst ? "early-bundle" : undefined;
+      };
+    }
+    const ledger = ledgerOf(tls);
+    Object.assign(ledger.contracts, { anchor: { certificateHash: async () => (isCertified ? "0x01" : "0x00") } });
+    return codeOf(openValidators(ledger).then((opened) => opened.close())).finally(() => tls.close());
+  }
+
+  it("a command right after the founding waits for members that have yet to sign their list or read their certificate", async () => {
+    expect([await openAfter("no list", true), await openAfter("no certificate", true)]).to.deep.equal(["done", "done"]);
+  });
+
+  it("a command fails at once while the ledger has no certificate for the group keys", async () => {
+    expect(await openAfter("no certificate", false)).to.equal("no-committee");
   });
 
   it("names the members whose approval is missing, and no others", async () => {
