@@ -23,6 +23,7 @@ import { RepairFiles } from "../../../src/custody/node/repair-files.js";
 import { ShareVault } from "../../../src/custody/node/share-vault.js";
 import type { CallerOptions } from "../../../src/committee/node/network/caller.js";
 import { flip } from "../../base/crypto/ceremony-fixture.js";
+import { lastingPort } from "../../ports.js";
 
 export const PASSPHRASE = "correct horse";
 
@@ -133,6 +134,7 @@ export class CustodianServer {
     const clock = { ...systemClock, now: () => this.#clock.now() };
     this.caretaker = new Caretaker({ custodian, vault, mandates, identity, clock, log: silentLogger, trust });
     const routes = custodyRoutes(this.custodian, this.calling);
+    this.#port ||= await lastingPort();
     const server = await startServer({
       port: this.#port,
       identity: this.identity,
@@ -141,17 +143,14 @@ export class CustodianServer {
       // All custodians of a test share one thread, and all its clients one address.
       limits: { eventLoopDelayMilliseconds: 60_000, requestsPerAddress: 1_000_000 },
     });
-    this.#port = server.port;
     this.#running = { server, folder, vault };
   }
 
   /** Starts again on another port, by default a free one. */
   async move(port = 0): Promise<void> {
-    const before = this.#port;
     await this.stop();
     this.#port = port;
     await this.start();
-    if (port === 0 && this.#port === before) await this.move();
   }
 
   /** Gives it shares as if it had received them in a run. */

@@ -2,7 +2,8 @@
  * A JSON-RPC endpoint in front of another one that returns false data, stalls, or is unavailable, as a test sets it.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
+
+import { lastingPort } from "../../ports.js";
 
 /** Hardhat's server closes idle connections after seconds, on a busy machine possibly during the next request. */
 export const ONE_REQUEST = { connection: "close" } as const;
@@ -64,8 +65,8 @@ export class Proxy {
       // tests.
       this.#respond(request, response).catch(() => request.socket.destroy());
     });
+    this.#port ||= await lastingPort();
     await new Promise<void>((resolve) => server.listen(this.#port, "127.0.0.1", resolve));
-    this.#port = (server.address() as AddressInfo).port;
     this.#server = server;
     return this;
   }
