@@ -137,7 +137,7 @@ describe("an additional or old process of a validator", () => {
       expect((await original.health()).ok, `${seconds} s`).to.equal(true);
     }
     for (const [seconds, why] of [
-      [150, /1[45]\d s old according to this machine's clock: the clock is fast/],
+      [390, /3[89]\d s old according to this machine's clock: the clock is fast/],
       [-90, /this machine's clock is [89]\d s behind/],
     ] as const) {
       await original.kill();

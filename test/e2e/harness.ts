@@ -12,6 +12,7 @@ import { Wallet } from "ethers";
 import { Endpoint } from "../../src/ledger/endpoint.js";
 import { timedBlock } from "../../src/ledger/finality.js";
 import { LOCAL_CHAIN_ID, type LocalNode, type LocalNodeOptions, startLocalNode } from "../../src/ledger/local-node.js";
+import { toHex0x } from "../../src/base/encoding/hex.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { type MeshLedger, blockTime, openMeshLedger, withSender } from "../../src/committee/client/ledger.js";
@@ -24,7 +25,7 @@ import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { type MeshFile, readMeshFile, writeMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { type ValidatorSettings, initialiseValidator, writeMemberFile } from "../../src/daemon/settings.js";
-import { startWithCrashes } from "./crashes.js";
+import { allDied, startWithCrashes } from "./crashes.js";
 import { MeshClock } from "./mesh-clock.js";
 import type { SlowNetwork } from "./network/slow-network.js";
 import { forgetPid, succeed, watchPid } from "./processes.js";
@@ -69,6 +70,8 @@ export interface MeshOptions {
   readonly release?: string;
   /** Starts the processes. By default, all start without a failpoint. */
   readonly start?: (mesh: ScenarioMesh) => Promise<void>;
+  /** Waits for the processes that `start` goes on restarting. */
+  readonly untilStarted?: () => Promise<unknown>;
 }
 
 export class ScenarioMesh {
@@ -91,7 +94,7 @@ export class ScenarioMesh {
     this.folder = folder;
   }
 
-  /** Founds a mesh, up to the certified group keys and the first committee list. */
+  /** Founds a mesh, and returns once all validators that run are ready. */
   static async found(options: MeshOptions): Promise<ScenarioMesh> {
     // Removed by the mesh itself: scratch folders are removed after the test file that created them, and others share
     // this mesh.
@@ -106,6 +109,8 @@ export class ScenarioMesh {
       await (options.start?.(local) ?? local.startAll());
       await local.untilOffice();
       await local.#certifyFirstKeys();
+      await options.untilStarted?.();
+      await local.#untilReady();
       return local;
     } catch (error) {
       const logs = await local.logs();
@@ -268,6 +273,24 @@ export class ScenarioMesh {
     await eventually("a committee is in office", inOffice, seconds);
   }
 
+  /**
+   * Waits until each running validator has read the founding, and each member serves a head and EST. A quorum is enough
+   * for the founding itself, but a test may ask any one validator, or stop the others.
+   */
+  async #untilReady(): Promise<void> {
+    const [block, { members }] = [await this.ledger.endpoint.newestBlock(), await this.clients()];
+    const root = new X509Certificate(this.mesh.rootCertificate).toString();
+    for (const validator of this.validators.filter(({ isUp }) => isUp)) {
+      const { number, account, host, estPort } = validator.place;
+      const isMember = members.some((member) => toHex0x(member.account) === account.toLowerCase());
+      await eventually(`validator ${number} is ready`, async () => {
+        const { ok, finalisedBlock, headSignedByBoth } = await validator.health();
+        return ((finalisedBlock ?? 0) >= block && (!isMember || (ok && headSignedByBoth))) || undefined;
+      });
+      if (isMember && host === undefined) await untilCertified(estPort, root);
+    }
+  }
+
   /** Waits for a head that was not due at the time of the call, with the signatures of both keys. */
   async untilNewHead(validator: ValidatorProcess): Promise<void> {
     const { tickSeconds, headSeconds } = await this.ledger.contracts.anchor.parameters();
@@ -379,25 +402,18 @@ const open = new Set<ScenarioMesh>();
 
 /** Meshes that scenarios share. Seven validators tolerate two faults, and found their mesh while they are killed. */
 const SHARED = {
-  // All may have to start again within one phase. copies.test.ts sets a clock ahead by more than the lifetime of a head.
-  seven: { validators: 7, parameters: { phaseSeconds: 180, headLifetimeSeconds: 60 }, start: startWithCrashes },
+  // All may have to start again within one phase.
+  seven: { validators: 7, parameters: { phaseSeconds: 180 }, start: startWithCrashes, untilStarted: allDied },
   four: { validators: 4 },
 } satisfies Record<string, MeshOptions>;
 const shared = new Map<keyof typeof SHARED, Promise<ScenarioMesh>>();
 
-/** Any file can be the first on a shared mesh. */
-async function untilEstIsServed(mesh: ScenarioMesh): Promise<ScenarioMesh> {
-  const ca = new X509Certificate(mesh.mesh.rootCertificate).toString();
-  for (const { place } of mesh.validators) await untilCertified(place.estPort, ca);
-  return mesh;
-}
-
 /**
- * Returns a mesh that is founded once in a process. scripts/tooling/test-jobs.mjs gives files that name the same one to the same
+ * Returns a mesh that is founded once in a process. Files that declare the same one in test/needs.json get the same
  * process. A test that changes the mesh restores it, or founds its own.
  */
 export function sharedMesh(name: keyof typeof SHARED = "seven"): Promise<ScenarioMesh> {
-  const mesh = shared.get(name) ?? ScenarioMesh.found(SHARED[name]).then(untilEstIsServed);
+  const mesh = shared.get(name) ?? ScenarioMesh.found(SHARED[name]);
   shared.set(name, mesh);
   return mesh;
 }

@@ -131,12 +131,8 @@ describe("a swarm with outages", () => {
         expect(await served(CA_PATH.drlHead)).to.deep.equal(await stored("head.cbor"));
         return true;
       });
-      const [earlier, crl] = [await stored("crl.der"), served(CA_PATH.crl)];
-      await crl.then(
-        (list) => expect(splitList(list).issued).to.be.at.least(splitList(earlier).issued),
-        // The list can expire during a slow restart.
-        (error: unknown) => expect(splitList(earlier).expires, String(error)).to.be.at.most(Date.now() / 1_000),
-      );
+      const earlier = splitList(await stored("crl.der"));
+      expect(splitList(await served(CA_PATH.crl)).issued).to.be.at.least(earlier.issued);
       const health = await validator.health();
       expect(health).to.nested.include({ ok: false, "endpoints[0].state": "unreachable" });
       expect(health.silence).to.include("waiting for the ledger");

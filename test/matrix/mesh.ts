@@ -19,6 +19,7 @@ import { openKeys, readSettings } from "../../src/daemon/settings.js";
 import { Endpoint } from "../../src/ledger/endpoint.js";
 import { LOCAL_CHAIN_ID, startLocalNode } from "../../src/ledger/local-node.js";
 import { readRoots } from "../../src/operator/mesh/root-state.js";
+import { untilCertified } from "../e2e/certified-port.js";
 import { ON_DEMAND } from "../e2e/epochs.js";
 import { type NameServer, startNameServer } from "../e2e/name-server.js";
 import { expectNewestLists } from "../e2e/newest-lists.js";
@@ -122,6 +123,8 @@ export class Mesh {
     await this.as("founder", "mesh issuer show --out", this.path("roots"));
     await copyFile(this.file, this.path("registrar", "mesh.json"));
     await this.as("registrar", "shards init");
+    const root = await readFile(this.path("roots", "root.pem"));
+    for (const { ports } of this.validators) await untilCertified(ports.ed25519, root);
   }
 
   /** Writes the first parameters with some changes into the founder's folder, and returns the path. */

@@ -9,7 +9,6 @@ import { freePorts } from "../../../src/base/net/free-ports.js";
 import type { DeviceReport } from "../../../src/fleet/answers/answers.js";
 import { authorOf } from "../../../src/registrar/audit/orders.js";
 import { AuditStore } from "../../../src/registrar/audit/store.js";
-import { untilCertified } from "../../e2e/certified-port.js";
 import { AgentDevice } from "../../matrix/agent-device.js";
 import { checkAudit } from "../../matrix/audit-check.js";
 import type { Setup } from "../../matrix/choices.js";
@@ -38,7 +37,6 @@ const server = new AcmeDevice(mesh, setupOf("ACME"), "server");
 const devices = [copied, honest, leaked, server];
 for (const device of devices) await device.register();
 await mesh.settle();
-await untilCertified(mesh.contact.ports.ed25519, await readFile(mesh.path("roots", "root.pem")));
 for (const device of devices) await device.configure().then(() => device.enrol());
 console.log("enrolled");
 
