@@ -10,8 +10,11 @@ import { machineNeeds, suiteFiles } from "../scripts/tooling/test-suite.mjs";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
 import { folderWith, projectWith } from "./runner-project.js";
 
-/** Recorded processor time of the suite's files, with their loading and child processes. */
-const BUDGET_SECONDS = 160;
+/**
+ * Recorded processor time of the suite's files, with their loading and child processes. On a Xeon at 2 GHz, 160 s of it
+ * took 107 s, so this much takes 160 s of the README's 180.
+ */
+const BUDGET_SECONDS = 240;
 const SCREEN_LINES = 24;
 
 describe("the suite of npm test", () => {
@@ -28,7 +31,7 @@ describe("the suite of npm test", () => {
 
   it("stays within its budget of recorded processor time", () => {
     const durations = JSON.parse(readFileSync("test/durations.json", "utf8"));
-    expect(durations, "run `npm test -- --record` after `npm test`").to.include.all.keys(files);
+    expect(durations, "run `npm test -- --next-landing`").to.include.all.keys(files);
     expect(files.reduce((sum, path) => sum + durations[path][1], 0)).to.be.at.most(BUDGET_SECONDS);
   });
 
