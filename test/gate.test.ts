@@ -24,10 +24,16 @@ async function gateWith(more: Record<string, string> = {}) {
     "test/turns.json": JSON.stringify({ landing: 0, always: {}, turns: slow.map((name) => [`test/${name}.test.ts`]) }),
     ...more,
   };
-  const run = await projectWith(noting("quick"), files, {
-    PATH: programs + delimiter + process.env["PATH"],
-    SWARMKEEP_SEED: "77",
-  });
+  const names = [...Object.keys(files), "test/chosen.test.ts", "test/other.test.ts", "test/e.test.ts#promises"];
+  const durations = Object.fromEntries(names.filter((name) => name.includes(".test.")).map((name) => [name, [1, 1]]));
+  const run = await projectWith(
+    noting("quick"),
+    { ...files, "test/durations.json": JSON.stringify(durations) },
+    {
+      PATH: programs + delimiter + process.env["PATH"],
+      SWARMKEEP_SEED: "77",
+    },
+  );
   const at = (path: string): string => join(run.cwd, path);
   const git = (words: string) =>
     execFileSync("git", `-c user.name=a -c user.email=a@example.com -c commit.gpgsign=false ${words}`.split(" "), {
@@ -53,11 +59,11 @@ async function gateWith(more: Record<string, string> = {}) {
 describe("a run of the gate", () => {
   after(removeScratchFolders);
 
-  it("has each slow file once in five landings, and always quick files and promises, with the landing's seed", async () => {
+  it("five landings run each slow file once, and always the quick files and promises, with one seed", async () => {
     const { ran, land } = await gateWith();
     for (const [i, name] of [..."abcdea"].entries()) {
       const { titles, lines } = ran("--gate");
-      expect(titles).to.have.members([name, "quick", "promise (of 4)"].map((title) => `${title} ${i + 1}`));
+      expect(titles).to.have.members([name, "quick", "promise (of 4)"].map((title) => `${title} 1`));
       expect(lines.slice(-7)).to.include(`  until landing ${i + 2}: ${"bcdeab"[i]}`);
       // The first turn also has the test in Solidity.
       expect(lines.at(-1)).to.equal(`${name === "a" ? 5 : 4} passed, 0 failed`);
@@ -80,6 +86,24 @@ describe("a run of the gate", () => {
     land();
     expect(ran("--gate")).to.include({ status: 2 }).and.to.have.property("stderr").that.contains("--next-landing");
     for (let i = 0; i < 2; i++) expect(ran("--next-landing").stdout).to.contain("Landing 2 begins");
+  });
+
+  it("one command times the new and changed files of a landing, and gives a slow one a turn", async () => {
+    const { ran, at } = await gateWith();
+    const read = (name: string) => JSON.parse(readFileSync(at(`test/${name}.json`), "utf8"));
+    // The runner takes its times from this clock.
+    const slow = "after(() => { const real = process.uptime; process.uptime = () => real() + 60; });";
+    writeFileSync(at("test/new.test.ts"), `describe("new", () => { ${noting("new")} ${noting("cited")} ${slow} });`);
+    appendFileSync(at("test/promise-tests.md"), "- `test/new.test.ts`\n  - cited\n");
+    appendFileSync(at("test/c.test.ts"), "\n");
+    const { titles, status } = ran("--next-landing");
+    expect([status, titles]).to.deep.equal([0, ["c 1", "new 1", "cited 1", "cited 1"]]);
+    expect(read("turns").turns.flat()).to.include("test/new.test.ts");
+    expect(read("durations")).to.include.keys("test/new.test.ts", "test/new.test.ts#promises");
+    expect(read("durations")["test/a.test.ts"]).to.deep.equal([1, 1]);
+
+    appendFileSync(at("test/c.test.ts"), 'it("breaks", () => { throw Error(); });');
+    expect(ran("--next-landing")).to.include({ status: 1 }).and.to.have.property("stdout").not.to.contain("Commit");
   });
 
   it("runs changed files first, also outside their turn, and counts them once", async () => {
@@ -146,6 +170,23 @@ describe("a run of the gate", () => {
 
 describe("the long run", () => {
   after(removeScratchFolders);
+
+  it("only the long run draws a new seed for the properties, and prints it", async () => {
+    const code =
+      'import * as fc from "fast-check"; it("has a seed", () => console.log("seed=" + fc.readConfigureGlobal().seed));';
+    const seedsOf = async (variables: Record<string, string>): Promise<string[]> => {
+      const run = await projectWith("", { "test/part/some.test.ts": code }, variables);
+      return ["part", "test/part/some.test.ts"].map((word) => {
+        const { stdout } = run(word);
+        const seed = /seed=(\d+)/.exec(stdout)?.[1] ?? expect.fail(stdout);
+        expect(stdout.includes(`has the seed ${seed};`)).to.equal("SWARMKEEP_LONG_RUN" in variables);
+        return seed;
+      });
+    };
+    expect(await seedsOf({})).to.deep.equal(["1", "1"]);
+    expect(new Set(["1", ...(await seedsOf({ SWARMKEEP_LONG_RUN: "1" }))]).size).to.equal(3);
+    expect(await seedsOf({ SWARMKEEP_LONG_RUN: "1", SWARMKEEP_SEED: "7" })).to.deep.equal(["7", "7"]);
+  });
 
   it("has none of the substitutes for cryptography that other runs have", async () => {
     const files = {

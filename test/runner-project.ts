@@ -6,6 +6,8 @@ import { dirname, join, resolve } from "node:path";
 
 import { scratchFolder } from "./base/runtime/scratch.js";
 
+const OWN_VARIABLES = { SWARMKEEP_CONTEXT: "mine", SWARMKEEP_LONG_RUN: "", SWARMKEEP_SEED: undefined };
+
 export async function folderWith(files: Record<string, string>): Promise<string> {
   const folder = await scratchFolder();
   for (const [name, text] of Object.entries(files)) {
@@ -28,6 +30,7 @@ export async function projectWith(
     "test/chosen.test.ts": code,
     "test/other.test.ts": 'it("is outside the suite", () => {});',
     "test/durations.json": "{}",
+    "test/needs.json": "{}",
     "test/allowed-skips.json": '[{ "file": "test/chosen.test.ts", "title": "", "reason": "only in test:all" }]',
     ...files,
   });
@@ -38,7 +41,7 @@ export async function projectWith(
   }
   await symlink(resolve("node_modules"), join(cwd, "node_modules"));
   const run = (...words: string[]) => {
-    const env = { ...process.env, SWARMKEEP_CONTEXT: "mine", SWARMKEEP_LONG_RUN: "", HOME: cwd, ...variables };
+    const env = { ...process.env, ...OWN_VARIABLES, HOME: cwd, ...variables };
     const ended = spawnSync(process.execPath, ["scripts/tooling/test.mjs", ...words], { cwd, env, encoding: "utf8" });
     return { ...ended, cwd, lines: ended.stdout.trimEnd().split("\n") };
   };

@@ -1,4 +1,5 @@
 /** The scripts that choose, watch and report runs of tests. */
+import { readFileSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
@@ -8,7 +9,11 @@ import { expect } from "chai";
 // @ts-expect-error scripts have no types
 import { runJobs } from "../scripts/tooling/job-pool.mjs";
 // @ts-expect-error scripts have no types
+import { readNeeds } from "../scripts/tooling/test-needs.mjs";
+// @ts-expect-error scripts have no types
 import { batchesOf, shardFiles, unexpectedSkips } from "../scripts/tooling/test-plan.mjs";
+// @ts-expect-error scripts have no types
+import { testFiles } from "../scripts/tooling/test-sources.mjs";
 // @ts-expect-error scripts have no types
 import { runWatched } from "../scripts/tooling/watched-process.mjs";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
@@ -43,48 +48,63 @@ describe("the runner of tests", () => {
 });
 
 describe("the pool of jobs", () => {
-  it("keeps to its limits, starts scenarios first, and before them one that runs beside no other", async () => {
+  /** Runs jobs on two cores. @returns a function that ends a job, and returns those that have started since its last call */
+  function poolOf(needs: Record<string, number>): (ended?: string) => Promise<string[]> {
     const started: string[] = [];
-    const ends = new Map<string, () => void>();
-    const job = (name: string, more = {}) => ({
-      name,
-      ...more,
-      run: () => new Promise((resolve) => void (started.push(name), ends.set(name, () => resolve(name)))),
-    });
-    const scenarios = ["first", "second"].map((name) => job(name, { isScenario: true }));
-    const jobs = [job("compiler"), job("one"), job("other"), job("contracts"), ...scenarios];
-    jobs.push(job("alone", { isScenario: true, isAlone: true }));
-    jobs.push(job("third", { isScenario: true }));
-    const results = runJobs(jobs, { all: 3, scenarios: 2 }, () => undefined);
-    const startedAfter = async (name: string): Promise<string[]> => {
-      ends.get(name)?.();
+    const ends = new Map<string, (value?: unknown) => void>();
+    const jobs = Object.entries(needs).map(([name, cores]) => ({
+      cores,
+      run: () => new Promise((resolve) => void (started.push(name), ends.set(name, resolve))),
+    }));
+    void runJobs(jobs, 2, () => undefined);
+    return async (ended = "") => {
+      ends.get(ended)?.();
       await setImmediate();
       return started.splice(0);
     };
-    expect(started.splice(0)).to.deep.equal(["alone", "compiler", "one"]);
-    expect(await startedAfter("one")).to.deep.equal(["other"]);
-    expect(await startedAfter("other")).to.deep.equal(["contracts"]);
-    expect(await startedAfter("contracts")).to.deep.equal([]);
-    expect(await startedAfter("alone")).to.deep.equal(["first", "second"]);
-    expect(await startedAfter("compiler")).to.deep.equal([]);
-    expect(await startedAfter("first")).to.deep.equal(["third"]);
-    for (const name of ["second", "third"]) await startedAfter(name);
-    expect(await results).to.deep.equal(["one", "other", "contracts", "alone", "compiler", "first", "second", "third"]);
+  }
+
+  it("a scenario has one core to itself, and two other processes share the second", async () => {
+    const startedAfter = poolOf({ a: 0.5, b: 0.5, c: 0.5, first: 1, second: 1, third: 1 });
+    expect(await startedAfter()).to.deep.equal(["first", "a", "b"]);
+    expect(await startedAfter("first")).to.deep.equal(["second"]);
+    expect(await startedAfter("a")).to.deep.equal(["c"]);
+    expect(await startedAfter("b"), "half a core is free").to.deep.equal([]);
+    expect(await startedAfter("c")).to.deep.equal(["third"]);
   });
 
-  it("runs an exclusive job first, and beside no other", async () => {
-    const events: string[] = [];
-    const job = (name: string, more = {}) => ({
-      ...more,
-      run: async () => {
-        events.push(name);
-        await setImmediate();
-        events.push(`${name} ends`);
-      },
-    });
-    const jobs = [job("other"), job("campaign", { isExclusive: true })];
-    await runJobs(jobs, { all: 3, scenarios: 2 }, () => undefined);
-    expect(events).to.deep.equal(["campaign", "campaign ends", "other", "other ends"]);
+  it("scenarios leave half of the cores to other processes that wait, which get all once no scenario is left", async () => {
+    const startedAfter = poolOf({ a: 0.5, b: 0.5, c: 0.5, d: 0.5, e: 0.5, scenario: 1 });
+    expect(await startedAfter()).to.deep.equal(["scenario", "a", "b"]);
+    expect(await startedAfter("scenario")).to.deep.equal(["c", "d"]);
+  });
+
+  it("a job that needs all cores runs first, and beside no other", async () => {
+    const startedAfter = poolOf({ other: 0.5, scenario: 1, campaign: 2, stored: 2 });
+    expect(await startedAfter()).to.deep.equal(["campaign"]);
+    expect(await startedAfter("campaign")).to.deep.equal(["stored"]);
+    expect(await startedAfter("stored")).to.deep.equal(["scenario", "other"]);
+  });
+});
+
+describe("the declared needs of tests", () => {
+  const [declared, files] = [readNeeds(), testFiles()];
+
+  it("each declaration names a file of tests, and its shared mesh or the reason for its cores", () => {
+    expect(files).to.include.members(Object.keys(declared));
+    for (const [path, needs] of Object.entries<{ cores?: unknown }>(declared)) {
+      expect(needs, path).to.have.all.keys("cores" in needs ? ["cores", "why"] : ["mesh"]);
+      expect(needs.cores, path).to.be.oneOf([undefined, 1, "all"]);
+    }
+  });
+
+  it("each scenario declares the shared mesh that it uses, and all cores for a stored mesh", () => {
+    for (const path of files.filter((one: string) => one.startsWith("test/e2e/"))) {
+      const text = readFileSync(path, "utf8");
+      const call = /sharedMesh\((?:"(\w+)")?\)/.exec(text);
+      expect(declared[path]?.mesh, path).to.equal(call ? (call[1] ?? "seven") : undefined);
+      if (text.includes("StoredMesh.unpack")) expect(declared[path]?.cores, path).to.equal("all");
+    }
   });
 });
 
@@ -102,21 +122,26 @@ describe("the plan of a run", () => {
     }
   });
 
-  it("gives scenarios their own process unless they share a mesh", () => {
-    const shared = ["test/e2e/one.test.ts", "test/e2e/two.test.ts"];
-    const meshOf = (path: string) => (shared.includes(path) ? "mesh" : undefined);
-    const batches = batchesOf(
-      ["test/a", "test/e2e/slow.test.ts", "test/e2e/up.test.ts", ...shared],
-      durations,
-      meshOf,
-      4,
-    );
-    expect(batches).to.deep.equal([["test/a"], ["test/e2e/slow.test.ts"], shared, ["test/e2e/up.test.ts"]]);
+  it("a file that needs a core gets its own process, unless it shares a mesh", () => {
+    const shared = ["test/e2e/one.test.ts", "test/e2e/two.test.ts#promises"];
+    const declared = {
+      "test/b": { cores: 1 },
+      "test/e2e/one.test.ts": { mesh: "four" },
+      "test/e2e/two.test.ts": { mesh: "four" },
+    };
+    const names = ["test/b", "test/new", "test/e2e/slow.test.ts", "test/e2e/up.test.ts", ...shared];
+    expect(batchesOf(names, durations, declared, 4)).to.deep.equal([
+      ["test/e2e/slow.test.ts"],
+      ["test/b"],
+      shared,
+      ["test/e2e/up.test.ts"],
+      ["test/new"],
+    ]);
   });
 
   it("gives neighbours one process, the first for 400 s at most and the last ones for 30 s", () => {
     const many = Array.from({ length: 200 }, (_, i) => `test/${i}`);
-    const batches = batchesOf(many, Object.fromEntries(many.map((path) => [path, [10, 1]])), () => undefined, 2);
+    const batches = batchesOf(many, Object.fromEntries(many.map((path) => [path, [10, 1]])), {}, 2);
     expect(batches.flat()).to.deep.equal(many);
     expect(batches.map((batch: string[]) => batch.length)).to.deep.equal([40, 40, 40, 26, 18, 12, 8, 5, 3, 3, 3, 2]);
   });

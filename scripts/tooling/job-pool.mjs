@@ -1,25 +1,23 @@
-// Runs jobs side by side, within a limit for all of them and a lower one for scenarios. A scenario with `isAlone` runs
-// before the other scenarios, and beside none of them. A job with `isExclusive` runs first, and beside no other job.
+// Runs jobs side by side, so that each gets the `cores` that it needs: a half, one, or all of them.
 
 /**
- * Starts each job, in the order given, as soon as it has a place. Resolves with the results
- * in the order in which the jobs ended, and passes each to `onEnd` with its job and duration in seconds.
+ * Starts each job, in the order given, as soon as its cores are free. Resolves with the results in the order in which the
+ * jobs ended, and passes each to `onEnd` with its job and duration in seconds.
+ *
+ * Larger jobs start first, since small ones would never leave them room. Jobs that need one core take only half of the
+ * cores while smaller ones wait: they are often idle, and the smaller ones use that time.
  */
-export async function runJobs(jobs, limits, onEnd) {
-  const waiting = new Set(jobs);
+export async function runJobs(jobs, cores, onEnd) {
+  const waiting = new Set(jobs.toSorted((one, other) => other.cores - one.cores));
   const running = new Map();
   const results = [];
-  const hasPlaceAsScenario = ({ isAlone }) => {
-    const scenarios = [...running.keys()].filter((job) => job.isScenario);
-    if (isAlone) return scenarios.length === 0;
-    return scenarios.length < limits.scenarios && ![...waiting, ...scenarios].some((job) => job.isAlone);
+  const coresOf = (some) => some.reduce((sum, job) => sum + job.cores, 0);
+  const mayStart = (job) => {
+    const active = [...running.keys()];
+    if (coresOf([...active, job]) > cores) return false;
+    if (job.cores !== 1 || ![...waiting].some((other) => other.cores < 1)) return true;
+    return coresOf(active.filter((other) => other.cores === 1)) < cores / 2;
   };
-  const isExcluded = (job) => {
-    const exclusive = [...running.keys(), ...waiting].find(({ isExclusive }) => isExclusive);
-    return exclusive !== undefined && job !== exclusive;
-  };
-  const mayStart = (job) =>
-    !isExcluded(job) && running.size < limits.all && (!job.isScenario || hasPlaceAsScenario(job));
   const finish = async (job) => {
     const begun = performance.now();
     const result = await job.run();
@@ -28,8 +26,7 @@ export async function runJobs(jobs, limits, onEnd) {
     onEnd(job, result, (performance.now() - begun) / 1_000);
   };
   while (results.length < jobs.length) {
-    // Start scenarios first: few can run at once, so they determine the total duration.
-    for (const job of [...waiting].toSorted((one, other) => Number(!one.isScenario) - Number(!other.isScenario))) {
+    for (const job of waiting) {
       if (!mayStart(job)) continue;
       waiting.delete(job);
       running.set(job, finish(job));

@@ -55,6 +55,7 @@ mocha.bail(values.bail === true);
 // A forgotten `.only` would pass all other files of the process without their tests.
 mocha.forbidOnly(values.report !== undefined);
 for (const name of positionals) mocha.addFile(pathOf(name));
+await import("../../test/property-seed.ts");
 await mocha.loadFilesAsync();
 for (const name of positionals.filter((one) => one !== pathOf(one))) {
   const [tests, titles] = [testsOf(mocha.suite, name), citedTitles().get(pathOf(name))];

@@ -1,43 +1,29 @@
-// Runs files of tests in several processes at a time. Scenarios of real processes mostly wait for blocks and have
-// deadlines, so they have priority on the processor.
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+// Runs files of tests in several processes at a time. Scenarios of real processes have the deadlines of real daemons, so
+// each gets a core.
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { runJobs } from "./job-pool.mjs";
 import { shiftedClock } from "./test-clock.mjs";
-import { batchesOf, isScenario, unexpectedSkips } from "./test-plan.mjs";
+import { SHARED_CORE, needsOf, readNeeds } from "./test-needs.mjs";
+import { batchesOf, unexpectedSkips } from "./test-plan.mjs";
 import { pathOf } from "./test-promises.mjs";
 import { readDurations, readJson } from "./test-record.mjs";
-import { sourcesOf } from "./test-sources.mjs";
 import { SUITE, bareEnvironment } from "./test-suite.mjs";
 import { failureOf, totalsOf } from "./test-summary.mjs";
 import { runWatched } from "./watched-process.mjs";
 
 /** More than 8 would exhaust the memory of small machines with many cores. */
 const CORES = Math.min(availableParallelism(), 8);
-/**
- * Processes at a time. Tests wait for two fifths of their time, so two for each core keep it busy. More would only make
- * each of them slower, and the daemons in tests have the deadlines of real ones. A slower scenario also costs more:
- * an idle mesh of four validators takes an eighth of a core.
- */
-const LIMITS = { all: 2 * CORES, scenarios: CORES };
-/** Lower priority of tests that are not scenarios: a third of a scenario's share if both are busy. */
+/** Lower priority of tests that share a core, with which they take only the time that a scenario leaves on its own. */
 const NICENESS = 5;
 /**
  * A run that prints nothing for this long is killed. Mocha's timeouts cannot end a test that blocks its process.
  * Beside scenarios on two slow cores, the installations of test/package are silent for 18 minutes.
  */
 const SILENCE_SECONDS = 3_000;
-/**
- * Scenarios that run beside no other one: the demonstration's eight validators have only 8 s for each phase of a handover,
- * and the fault campaign has limits of 30 s.
- * Tests with a lower priority use the time in which they wait for blocks.
- */
-const RUNS_ALONE = /\bcommand\(\["start"|\brunCampaign\(/;
-/** The four sites of the fault campaign need both cores of a slow machine, so no other test runs beside it. */
-const RUNS_EXCLUSIVELY = /\brunCampaign\(/;
-const HOOKS = ["test/property-seed.ts", "test/exit-check.ts"];
+const EXIT_CHECK = "test/exit-check.ts";
 const ONLY_NODE = "test/only-node.ts";
 const ALLOWED_SKIPS = "test/allowed-skips.json";
 
@@ -55,11 +41,6 @@ export function variablesOf({ seed, isLong, daysAhead }) {
     SWARMKEEP_LONG_RUN: isLong ? "1" : undefined,
     ...(daysAhead !== undefined && shiftedClock(86_400 * daysAhead)),
   };
-}
-
-/** Returns whether the text of a test, or of a fixture or measurement that it imports, matches. */
-function contains(name, pattern) {
-  return [...sourcesOf(pathOf(name)).values()].some((text) => pattern.test(text));
 }
 
 /** Counts the skipped tests that the setting does not allow as failed, and returns a line for each. */
@@ -83,7 +64,7 @@ async function mocha(names, setting, options) {
   const home = isSuite ? mkdtempSync(join(tmpdir(), "swarmkeep-home-")) : undefined;
   const env = { ...(isSuite ? bareEnvironment(process.env, home) : process.env), ...variablesOf(setting) };
   const words = [MOCHA, `--report=${report}`, ...(options.onAlarm ? ["--bail"] : []), ...(isSuite ? [ONLY_NODE] : [])];
-  const ended = await start(process.execPath, [...words, ...names, ...HOOKS], { ...options, env });
+  const ended = await start(process.execPath, [...words, ...names, EXIT_CHECK], { ...options, env });
   if (isSuite) rmSync(home, { recursive: true, force: true });
   const results = existsSync(report) ? readJson(report) : {};
   const ok = ended.ok && names.every((name) => name in results);
@@ -104,20 +85,16 @@ async function solidity({ signal }) {
 }
 
 function jobsOf(names, setting) {
-  const meshOf = (name) => /\bsharedMesh\([^)]*\)/.exec(readFileSync(pathOf(name), "utf8"))?.[0];
-  const files = names.filter((name) => name !== SOLIDITY);
-  const jobs = batchesOf(files, readDurations(), meshOf, LIMITS.all).map((batch) => {
-    const hasPriority = isScenario(batch[0]);
-    const isAlone = hasPriority && contains(batch[0], RUNS_ALONE);
+  const [files, declared] = [names.filter((name) => name !== SOLIDITY), readNeeds()];
+  const jobs = batchesOf(files, readDurations(), declared, CORES / SHARED_CORE).map((batch) => {
+    const { cores } = needsOf(batch[0], declared);
     return {
       name: batch.length === 1 ? batch[0] : `${batch[0]} and ${batch.length - 1} more`,
-      isScenario: hasPriority,
-      isAlone,
-      isExclusive: isAlone && contains(batch[0], RUNS_EXCLUSIVELY),
-      work: (options) => mocha(batch, setting, { ...options, niceness: hasPriority ? 0 : NICENESS }),
+      cores: cores === "all" ? CORES : cores,
+      work: (options) => mocha(batch, setting, { ...options, niceness: cores === SHARED_CORE ? NICENESS : 0 }),
     };
   });
-  return [...(names.includes(SOLIDITY) ? [{ name: SOLIDITY, work: solidity }] : []), ...jobs];
+  return [...(names.includes(SOLIDITY) ? [{ name: SOLIDITY, cores: SHARED_CORE, work: solidity }] : []), ...jobs];
 }
 
 /**
@@ -149,7 +126,7 @@ export async function runFiles(names, setting, bails, onResults) {
   };
   const jobs = [...stops].map(([job, { signal }]) => ({ ...job, run: () => run(job, signal) }));
   let ended = 0;
-  await runJobs(jobs, LIMITS, ({ name }, verdict, seconds) => {
+  await runJobs(jobs, CORES, ({ name }, verdict, seconds) => {
     if (verdict === undefined) return;
     console.log(
       `[${++ended}/${jobs.length} at ${Math.round(process.uptime())} s] ${verdict} in ${Math.round(seconds)} s: ${name}`,

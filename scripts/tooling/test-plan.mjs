@@ -1,7 +1,7 @@
 // Divides the files of a run of tests among shards and processes. Paths have forward slashes, and `durations` has the
 // recorded seconds of the clock and of processors by path (test/durations.json).
+import { SHARED_CORE, needsOf } from "./test-needs.mjs";
 
-const SCENARIOS = "test/e2e/";
 /**
  * A new process loads the sources and optimises them again, so most files run in few processes. The last ones are short, so
  * that all end at about the same time.
@@ -10,20 +10,20 @@ const BATCH_SECONDS = { least: 30, most: 400 };
 /** The durations assumed for a file that has not been timed yet. */
 const UNKNOWN = [5, 5];
 
-export const isScenario = (path) => path.startsWith(SCENARIOS);
-
 /**
  * Divides files among processes, and returns these with the longest first. Neighbours stay together, since they load the
- * same sources. Each process gets a share of the files that are left, as if they were divided among `places` and one more.
- * A scenario has its own process, unless `meshOf` names a mesh that it has in common with others.
+ * same sources. Each process gets a share of the files that are left, as if they were divided among `processes` and one more.
+ * A file that needs a core has its own process, unless it shares a mesh with others.
+ * @param declared the content of test/needs.json
  */
-export function batchesOf(files, durations, meshOf, places) {
+export function batchesOf(files, durations, declared, processes) {
   const secondsOf = (paths) => paths.reduce((sum, path) => sum + (durations[path] ?? UNKNOWN)[0], 0);
-  const scenarios = files.filter(isScenario);
-  const batches = [...Map.groupBy(scenarios, (path) => meshOf(path) ?? path).values()];
-  const left = files.filter((path) => !isScenario(path));
+  const { left = [], apart = [] } = Object.groupBy(files, (path) =>
+    needsOf(path, declared).cores === SHARED_CORE ? "left" : "apart",
+  );
+  const batches = [...Map.groupBy(apart, (path) => needsOf(path, declared).mesh ?? path).values()];
   while (left.length > 0) {
-    const share = Math.min(Math.max(secondsOf(left) / (places + 1), BATCH_SECONDS.least), BATCH_SECONDS.most);
+    const share = Math.min(Math.max(secondsOf(left) / (processes + 1), BATCH_SECONDS.least), BATCH_SECONDS.most);
     const batch = [left.shift()];
     while (left.length > 0 && secondsOf([...batch, left[0]]) <= share) batch.push(left.shift());
     batches.push(batch);

@@ -5,7 +5,7 @@ import { replaceFile } from "./checkout-files.mjs";
 import { pathOf } from "./test-promises.mjs";
 
 const RECORD = "cache/tests.json";
-const DURATIONS = "test/durations.json";
+export const DURATIONS = "test/durations.json";
 
 export const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
 

@@ -1,5 +1,6 @@
 // Chooses and runs tests; CONTRIBUTING.md, docs/internals/tests.md and gate.md beside it have the forms of the command.
 import { spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { rmSync, statSync, writeFileSync } from "node:fs";
 import { relative, resolve, sep } from "node:path";
 import { parseArgs } from "node:util";
@@ -9,13 +10,15 @@ import { changedSince, commitOf, landedCommit, landingAt } from "./test-history.
 import { MOCHA, SOLIDITY, contracts, runFiles, variablesOf } from "./test-jobs.mjs";
 import { shardFiles } from "./test-plan.mjs";
 import { citedTitles, pathOf } from "./test-promises.mjs";
-import { lastResults, readDurations, recordDurations, saveResults } from "./test-record.mjs";
+import { DURATIONS, lastResults, readDurations, recordDurations, saveResults } from "./test-record.mjs";
 import { testFiles } from "./test-sources.mjs";
 import { SUITE, machineNeeds, suiteFiles } from "./test-suite.mjs";
 import { briefly, leftOutLines, totalLines } from "./test-summary.mjs";
 import { SCHEDULE, SOLIDITY_FILES, gateOf, readSchedule, turnOf, withSlowFiles, writeSchedule } from "./test-turns.mjs";
 
 const MAXIMUM_SHARDS = 64;
+/** The seed of all runs but the long one, so that a commit always gets the same inputs. */
+const FIXED_SEED = "1";
 const FAILURES = "cache/test-failures.log";
 /** Node's compile cache, which cuts the start of each program by a fifth, and the keys of test/cached-scrypt.cjs. */
 const CACHES = { compiled: "cache/node", keys: "cache/scrypt" };
@@ -29,15 +32,16 @@ const PARTS = [...new Set(FILES.map((path) => path.split("/")).flatMap((names) =
 
 const { values: options, positionals } = commandLine();
 const isPart = (word) => PARTS.includes(word);
+const isLong = process.env.SWARMKEEP_LONG_RUN === "1";
 /** What a result depends on besides the code. It is recorded, so that `--failed` repeats a file as it has failed. */
 const SETTING = {
-  seed: process.env.SWARMKEEP_SEED,
-  isLong: process.env.SWARMKEEP_LONG_RUN === "1",
+  seed: process.env.SWARMKEEP_SEED ?? (isLong ? String(randomInt(2, 2 ** 31)) : FIXED_SEED),
+  isLong,
   refusesSkips: process.env.SWARMKEEP_SKIPS === "fail",
   daysAhead: daysAhead(options["days-ahead"]),
 };
 
-if (options["next-landing"]) beginLanding(positionals[0] ?? landedCommit() ?? "HEAD");
+if (options["next-landing"]) await prepareLanding(positionals[0] ?? landedCommit() ?? "HEAD");
 else if (options.record && process.argv.length === 3) record();
 else if (options.grep === undefined && (options.record || positionals.every(isPart))) await runAll(plan());
 else await runNamed(positionals.length > 0 ? positionals.flatMap(filesOf) : FILES);
@@ -75,16 +79,26 @@ function filesOf(word) {
   return refuse(`there is no file or part ${word}: name a file, or one of ${PARTS.join(", ")}`);
 }
 
-/** Gives the change that begins at a landed commit the next turn. Repeating it changes nothing. */
-function beginLanding(name) {
+/** Gives the change that begins at a landed commit the next turn, and records the durations of its tests. */
+async function prepareLanding(name) {
   const base = commitOf(name) ?? refuse(`${name} is not a commit: name the last one that has landed`);
   const schedule = { ...readSchedule(), landing: landingAt(base) + 1, base };
   if (schedule.landing < landingAt("HEAD"))
     refuse(`later landings follow ${name}: name the last commit that has landed`);
   writeSchedule(schedule);
-  console.log(
-    `Landing ${schedule.landing} begins at ${base.slice(0, 8)}, and has turn ${turnOf(schedule) + 1}. Commit ${SCHEDULE}.`,
-  );
+  const changed = changedSince(base, ["test"]);
+  // Only the duration of a whole file decides whether its tests of promises also run apart.
+  const parts = () => gateOf(FILES, readSchedule(), [], citedTitles()).names.filter((one) => one !== pathOf(one));
+  for (const candidates of [() => FILES, parts]) {
+    const durations = readDurations();
+    const names = candidates().filter((one) => !(one in durations) || changed.includes(pathOf(one)));
+    if (names.length === 0) continue;
+    await runAll({ groups: [{ names, setting: { ...SETTING, seed: FIXED_SEED, isLong: false } }] });
+    record();
+    if (process.exitCode) return;
+  }
+  console.log(`Landing ${schedule.landing} begins at ${base.slice(0, 8)}, and has turn ${turnOf(schedule) + 1}.`);
+  console.log(`Commit ${SCHEDULE} and ${DURATIONS}.`);
 }
 
 function record() {
@@ -109,7 +123,8 @@ function plan() {
   if (options.failed) return { groups: failedGroups(), notes: ["Only the files that had failed have run."] };
   if (options.gate || options.changed) return gate();
   if (options.shard !== undefined) return all(shard(options.shard));
-  return options.all ? all([...FILES, SOLIDITY]) : all(checkedSuite(), { isSuite: true, isLong: false });
+  const suite = { isSuite: true, isLong: false, seed: process.env.SWARMKEEP_SEED ?? FIXED_SEED };
+  return options.all ? all([...FILES, SOLIDITY]) : all(checkedSuite(), suite);
 }
 
 function failedGroups() {
@@ -133,7 +148,7 @@ function gate() {
     changedSince(schedule.base, ["test"]) ??
     refuse(`the history lacks ${schedule.base}, the base in ${SCHEDULE}: run \`git fetch --unshallow\``);
   const changed = FILES.filter((path) => paths.includes(path));
-  const setting = { ...SETTING, seed: String(schedule.landing) };
+  const setting = { ...SETTING, seed: FIXED_SEED };
   if (options.changed) return { groups: [{ names: changed, setting }] };
   const { names, leftOut } = gateOf(FILES, schedule, [...schedule.turns[turnOf(schedule)], ...changed], citedTitles());
   const notes = leftOutLines(leftOut, schedule);
@@ -166,9 +181,14 @@ async function prepare() {
   if (!(await contracts("--tests", { isShown: true })).ok) process.exit(1);
 }
 
+function tellSeed(setting) {
+  if (setting.isLong) console.log(`This long run has the seed ${setting.seed}; SWARMKEEP_SEED repeats it.`);
+}
+
 /** Runs files in one process, whose output is shown as it arrives. */
 async function runNamed(files) {
   await prepare();
+  tellSeed(SETTING);
   const pattern = options.grep === undefined ? [] : [`--grep=${options.grep}`];
   const child = spawn(process.execPath, [MOCHA, ...files, ...pattern, ...(options.bail ? ["--bail"] : [])], {
     stdio: "inherit",
@@ -189,6 +209,7 @@ async function runAll({ groups, notes = [] }) {
   const failures = [];
   for (const { names, setting } of groups) {
     if (options.bail && failures.length > 0) break;
+    tellSeed(setting);
     // The suite has stricter rules, so it also runs the files that have passed outside it.
     const left = names.filter((name) => setting.isSuite || results[name]?.failed !== 0);
     for (const name of left) if (results[name]?.failed === 0) delete results[name];

@@ -25,7 +25,6 @@ const DAY_MILLISECONDS = 86_400_000;
 const AGE_DAYS = process.env["SWARMKEEP_STORED_DAYS"] ?? "10";
 /** The gate, which was revoked before the mesh was stored. */
 const REVOKED = 2;
-const ATTEMPTS = 3;
 
 interface Ports {
   readonly chainPort: number;
@@ -91,8 +90,8 @@ export class StoredMesh {
   }
 
   /**
-   * The registry contains its validators' endpoints, so it can only run at its own ports. They stay reserved until this
-   * process ends, since other scenarios run the same mesh, or draw ports from the same range.
+   * The registry contains its validators' endpoints, so it can only run at its own ports. The runner starts no other
+   * test beside it (test/needs.json), and the reservation keeps away those of another checkout.
    */
   async untilPortsAreFree(): Promise<void> {
     const { chainPort, gatewayPort, validatorPorts } = this.#ports;
@@ -111,12 +110,9 @@ export class StoredMesh {
     return command(this.#words(role, words), this.#environment);
   }
 
-  /** Starts the mesh like a user, and repeats this if the machine was too busy for the demonstration. */
-  async start(): Promise<Ended> {
-    for (let attempt = 1; ; attempt++) {
-      const ended = await command(["start", "--persist", "--once", "--data", this.folder], this.clockVariables).ended;
-      if (attempt === ATTEMPTS || !ended.stderr.includes("(too-slow)")) return ended;
-    }
+  /** Starts the mesh like a user. */
+  start(): Promise<Ended> {
+    return command(["start", "--persist", "--once", "--data", this.folder], this.clockVariables).ended;
   }
 
   /** Starts a command that runs until it is stopped, and resolves with its first line. */
