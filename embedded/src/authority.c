@@ -50,9 +50,9 @@ sk_status sk_authority_verify(const sk_port *port, const sk_trust *trust, sk_byt
 bool sk_link_matches(const sk_port *port, const sk_x509 *link, const sk_x509 *authority, const sk_group *group) {
   sk_status status = SK_OK;
   sk_reader list = read_derived(port, link, authority, &status);
-  return sk_end(&list) == SK_OK && group->handover_ends > 0 && sk_equal(authority->key, group->keys.ed25519) &&
+  return sk_end(&list) == SK_OK && group->transition_ends > 0 && sk_equal(authority->key, group->keys.ed25519) &&
          sk_equal(link->key, group->former.ed25519) &&
-         link->not_after == sk_min(authority->not_after, group->handover_ends - 1);
+         link->not_after == sk_min(authority->not_after, group->transition_ends - 1);
 }
 
 sk_status sk_link_verify(const sk_port *port, const sk_trust *trust, sk_bytes authority, sk_bytes encoded) {

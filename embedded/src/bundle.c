@@ -150,7 +150,7 @@ bool sk_bundle_succeeds(const sk_trust *trust, uint64_t generation) {
 }
 
 sk_status sk_keys_of(const sk_group *group, uint64_t generation, uint64_t now, sk_keys *keys) {
-  const bool is_former = generation + 1 == group->generation && now < group->handover_ends;
+  const bool is_former = generation + 1 == group->generation && now < group->transition_ends;
   *keys = is_former ? group->former : group->keys;
   if (is_former || generation == group->generation) return SK_OK;
   return generation < group->generation ? SK_GENERATION_OLD : SK_GENERATION_UNKNOWN;
@@ -257,7 +257,7 @@ static sk_status describe(const sk_port *port, sk_trust *trust, uint64_t now, sk
   for (sk_reader links = {trust->successions, &status}; sk_more(&links);) link = read_succession(&links);
   if (link.generation > 0 && link.generation >= last.generation) {
     const sk_keys former = sk_bundle_keys(port, trust, link.generation - 1);
-    trust->group = (sk_group){link.generation, link.keys, former, link.since + SK_HANDOVER_SECONDS};
+    trust->group = (sk_group){link.generation, link.keys, former, link.since + SK_TRANSITION_SECONDS};
   }
   return status;
 }
@@ -329,8 +329,8 @@ sk_status sk_bundle_decode(const sk_port *port, sk_bytes encoded, sk_trust *trus
   return committee.size == 0 ? SK_OK : sk_committee_decode(committee, &trust->committee);
 }
 
-sk_status sk_bundle_reopen(const sk_port *port, sk_bytes encoded, uint64_t handover_ends, sk_trust *trust) {
+sk_status sk_bundle_reopen(const sk_port *port, sk_bytes encoded, uint64_t transition_ends, sk_trust *trust) {
   SK_TRY(sk_bundle_decode(port, encoded, trust));
-  trust->group.handover_ends = handover_ends;
+  trust->group.transition_ends = transition_ends;
   return SK_OK;
 }

@@ -26,7 +26,7 @@ typedef struct {
   uint64_t key;
   uint64_t must_join;     /* a token has arrived since the last certificate */
   uint64_t follows_token; /* the bundle lacks that token's group keys */
-  uint64_t handover_ends;
+  uint64_t transition_ends;
   uint64_t period, k;       /* the counter of serials */
   uint64_t lacks_leaf;      /* `leaf` is absent, or older than `compact` */
   uint64_t has_fixed_end;   /* the last renewal has not moved the certificate's end */

@@ -60,11 +60,11 @@ static void add_chain(const sk_device *device, uint64_t now, sk_identity *identi
 
 static void add_anchors(const sk_device *device, uint64_t now, sk_identity *identity) {
   const sk_state *state = &device->state;
-  const bool is_handover = now < device->trust.group.handover_ends;
+  const bool is_in_transition = now < device->trust.group.transition_ends;
   if (sk_has_authority(device) ||
-      (is_handover && has_key(device->port, state->authority, device->trust.group.former.ed25519))) {
+      (is_in_transition && has_key(device->port, state->authority, device->trust.group.former.ed25519))) {
     identity->anchors[identity->anchor_count++] = state->authority;
-    if (is_handover && sk_has_link(device)) identity->anchors[identity->anchor_count++] = state->link;
+    if (is_in_transition && sk_has_link(device)) identity->anchors[identity->anchor_count++] = state->link;
   } else if (state->authority.size > 0 && state->leaf.size > 0) {
     /* An empty file would not fail closed: servers keep their old anchors if a reload fails. */
     identity->anchors[identity->anchor_count++] = state->leaf;

@@ -173,9 +173,10 @@ static void choose_action(sk_device *device, sk_action *action) {
   device->next_server++;
 }
 
-/* Stores that the handover is over, so that a restart without the time does not trust the previous keys again. */
-static uint64_t close_handover(sk_device *device) {
-  const uint64_t ends = device->trust.group.handover_ends, ends_ms = sk_ms_at(device, ends);
+/* Stores that the transition period is over, so that a restart without the time does not trust the previous keys again.
+ */
+static uint64_t close_transition(sk_device *device) {
+  const uint64_t ends = device->trust.group.transition_ends, ends_ms = sk_ms_at(device, ends);
   if (device->state.saved_at >= ends) return SK_NEVER;
   if (ends_ms > device->now_ms) return ends_ms;
   sk_state next = device->state;
@@ -191,7 +192,7 @@ sk_status sk_next(sk_device *device, uint64_t now_ms, sk_action *action) {
   *action = (sk_action){.kind = SK_SLEEP, .until_ms = SK_NEVER, .refusal = ""};
   if (device->writes == 0) return SK_NOT_JOINED;
   if (sk_wants_neighbours(device)) (void)sk_known_time(device); /* counts from the start */
-  action->until_ms = close_handover(device);
+  action->until_ms = close_transition(device);
   choose_action(device, action);
   action->identity_changed = sk_note_identity(device);
   return SK_OK;

@@ -11,7 +11,7 @@ bool sk_head_is_older(sk_head head, sk_head than) {
 }
 
 bool sk_head_may_be_former(const sk_group *group, sk_head head, uint64_t time) {
-  return head.issued + SK_HANDOVER_SECONDS <= group->handover_ends && time < group->handover_ends;
+  return head.issued + SK_TRANSITION_SECONDS <= group->transition_ends && time < group->transition_ends;
 }
 
 void sk_proof_read_head(sk_reader *reader, sk_proof *proof) {

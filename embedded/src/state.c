@@ -14,13 +14,27 @@
 
 /* The order of these fields is the stored format. */
 static const uint16_t numbers[] = {
-    FIELD(key),           FIELD(must_join),     FIELD(follows_token),
-    FIELD(handover_ends), FIELD(period),        FIELD(k),
-    FIELD(lacks_leaf),    FIELD(company_rank),  FIELD(leaf_cross_mark),
-    FIELD(standing),      FIELD(saved_at),      FIELD(head.issued),
-    FIELD(head.number),   FIELD(list.issued),   FIELD(list.number),
-    FIELD(list_entries),  FIELD(has_fixed_end), FIELD(cross_offset),
-    FIELD(kept.index),    FIELD(kept.issued),   FIELD(kept.saved),
+    FIELD(key),
+    FIELD(must_join),
+    FIELD(follows_token),
+    FIELD(transition_ends),
+    FIELD(period),
+    FIELD(k),
+    FIELD(lacks_leaf),
+    FIELD(company_rank),
+    FIELD(leaf_cross_mark),
+    FIELD(standing),
+    FIELD(saved_at),
+    FIELD(head.issued),
+    FIELD(head.number),
+    FIELD(list.issued),
+    FIELD(list.number),
+    FIELD(list_entries),
+    FIELD(has_fixed_end),
+    FIELD(cross_offset),
+    FIELD(kept.index),
+    FIELD(kept.issued),
+    FIELD(kept.saved),
 };
 static const uint16_t strings[] = {
     FIELD(terms),
@@ -79,7 +93,8 @@ static sk_status adopt(sk_device *device, const sk_state *state, uint64_t writes
   if (sk_token_decode_terms(state->terms, &token) != SK_OK) return SK_STATE_DAMAGED;
   token.code = state->code;
   /* These very bytes were decoded before they were written, so only the port can fail on them. */
-  if (state->bundle.size > 0 && sk_bundle_reopen(device->port, state->bundle, state->handover_ends, &trust) != SK_OK) {
+  if (state->bundle.size > 0 &&
+      sk_bundle_reopen(device->port, state->bundle, state->transition_ends, &trust) != SK_OK) {
     return SK_PORT_FAILED;
   }
   device->unsaved = SK_OK;

@@ -35,8 +35,9 @@ uint64_t sk_renewal_time(const sk_device *device, const sk_compact *compact) {
   if (device->state.must_join || (sk_has_authority(device) && (device->state.lacks_leaf || !is_current))) return 0;
   if (is_current) return regular;
   if (!SK_WITH_X509) return 0;
-  /* Until the root has certified new keys, a renewal yields no X.509 form. It waits until late in the handover. */
-  return sk_min(regular, group->handover_ends - sk_min(group->handover_ends, SK_HANDOVER_SECONDS / 6));
+  /* Until the root has certified new keys, a renewal yields no X.509 form. It waits until late in the transition
+   * period. */
+  return sk_min(regular, group->transition_ends - sk_min(group->transition_ends, SK_TRANSITION_SECONDS / 6));
 }
 
 static uint64_t due(const sk_device *device) {

@@ -42,7 +42,7 @@ const sk_task sk_authority_task = {
 /* ---- The link to the previous keys, which members sign only if no revocation is lost by it ---- */
 
 static uint64_t link_due(const sk_device *device) {
-  const bool is_wanted = sk_now(device) < device->trust.group.handover_ends && sk_has_authority(device);
+  const bool is_wanted = sk_now(device) < device->trust.group.transition_ends && sk_has_authority(device);
   return is_wanted && !sk_has_link(device) ? 0 : SK_NEVER;
 }
 

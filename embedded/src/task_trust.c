@@ -31,8 +31,8 @@ static sk_status bundle_ask(sk_device *device, sk_writer *path, sk_action *actio
 
 /* Each head comes with a newer committee list, which is worth a write only if more than its date has changed. */
 static bool has_other_signers(const sk_trust *next, const sk_trust *last) {
-  return next->group.generation != last->group.generation || next->group.handover_ends != last->group.handover_ends ||
-         next->committee.epoch != last->committee.epoch ||
+  return next->group.generation != last->group.generation ||
+         next->group.transition_ends != last->group.transition_ends || next->committee.epoch != last->committee.epoch ||
          !sk_equal(next->committee.members, last->committee.members) || !sk_equal(next->roots.body, last->roots.body);
 }
 
@@ -83,12 +83,12 @@ static sk_status verify_in_steps(sk_device *device, sk_bytes body, sk_trust *tru
   return status;
 }
 
-static sk_status keep_bundle(sk_device *device, const sk_trust *trust, uint64_t handover_ends) {
+static sk_status keep_bundle(sk_device *device, const sk_trust *trust, uint64_t transition_ends) {
   sk_session *session = &device->session;
   const bool has_new_keys = !sk_same_keys(trust->group.keys, device->trust.group.keys);
   sk_state next = device->state;
   next.bundle = trust->encoded;
-  next.handover_ends = handover_ends;
+  next.transition_ends = transition_ends;
   if (next.follows_token) {
     /* The thief of the previous keys may have signed any of these. */
     next.head = next.list = (sk_head){0};
@@ -117,9 +117,9 @@ static sk_status bundle_take(sk_device *device, sk_bytes body) {
   SK_TRY(sk_bundle_decode(device->port, body, &next));
   SK_TRY(find_news(device, &next, &has_news));
   if (has_news) {
-    const uint64_t handover_ends = next.group.handover_ends;
+    const uint64_t transition_ends = next.group.transition_ends;
     SK_TRY(verify_in_steps(device, body, &next));
-    SK_TRY(keep_bundle(device, &next, handover_ends));
+    SK_TRY(keep_bundle(device, &next, transition_ends));
   }
   SK_TRY(sk_trust_dates(device));
   /* Of f + 1 members, one is honest. */

@@ -90,7 +90,7 @@ static void read_pins(sk_reader *terms, sk_pins *pins) {
   sk_cbor_array(terms, 2, 2);
   sk_cbor_array(terms, 2, 2);
   pins->group.former = sk_keys_read(terms);
-  pins->group.handover_ends = sk_cbor_head(terms, CBOR_UINT, 0, LATEST_TIME) + SK_HANDOVER_SECONDS;
+  pins->group.transition_ends = sk_cbor_head(terms, CBOR_UINT, 0, LATEST_TIME) + SK_TRANSITION_SECONDS;
 }
 
 sk_status sk_token_decode_terms(sk_bytes encoded, sk_token *token) {

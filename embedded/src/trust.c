@@ -88,20 +88,20 @@ static bool is_newer(const sk_trust *found, const sk_trust *last) {
 static bool is_known_history(const sk_port *port, const sk_trust *found, const sk_trust *last, const sk_pins *pins) {
   if (found->roots.body.size == 0) return true;
   if (last != NULL) return sk_equal(found->roots.body, last->roots.body);
-  return pins->group.handover_ends > 0 && sk_has_hash(port, sk_root_in_force(&found->roots), pins->later_root) &&
+  return pins->group.transition_ends > 0 && sk_has_hash(port, sk_root_in_force(&found->roots), pins->later_root) &&
          sk_same_keys(sk_bundle_keys(port, found, found->roots.generation), pins->group.former);
 }
 
-/* Row j. Only the previous keys sign a succession, so their thief could otherwise prolong the handover. */
-static sk_status limit_handover(sk_trust *found, const sk_group *trusted, bool is_from_last) {
+/* Row j. Only the previous keys sign a succession, so their thief could otherwise prolong the transition period. */
+static sk_status limit_transition(sk_trust *found, const sk_group *trusted, bool is_from_last) {
   sk_group *group = &found->group;
-  if (group->generation != trusted->generation || group->handover_ends == 0) return SK_OK;
-  const bool has_same_former = trusted->handover_ends > 0 && sk_same_keys(group->former, trusted->former);
-  if (has_same_former && (is_from_last || group->handover_ends == trusted->handover_ends)) {
-    group->handover_ends = sk_min(group->handover_ends, trusted->handover_ends);
+  if (group->generation != trusted->generation || group->transition_ends == 0) return SK_OK;
+  const bool has_same_former = trusted->transition_ends > 0 && sk_same_keys(group->former, trusted->former);
+  if (has_same_former && (is_from_last || group->transition_ends == trusted->transition_ends)) {
+    group->transition_ends = sk_min(group->transition_ends, trusted->transition_ends);
     return SK_OK;
   }
-  group->handover_ends = 0;
+  group->transition_ends = 0;
   return found->certified == group->generation ? SK_OK : SK_WRONG_MESH;
 }
 
@@ -114,14 +114,15 @@ static bool lacks_something(const sk_trust *found, const sk_trust *last, uint64_
   }
   const uint64_t generation = last->group.generation;
   if (found->group.generation != generation) return false;
-  return tick_rank(found) < tick_rank(last) || (now < last->group.handover_ends && found->group.handover_ends == 0) ||
+  return tick_rank(found) < tick_rank(last) ||
+         (now < last->group.transition_ends && found->group.transition_ends == 0) ||
          (last->certified == generation && found->certified != generation);
 }
 
 /* Row l. */
 static sk_status accept(const sk_trust *found, bool *is_new) {
   const uint64_t in_office = found->committee.size > 0 ? found->committee.issued : found->not_before;
-  *is_new = found->group.handover_ends <= in_office + SK_DAY_SECONDS + SK_HANDOVER_SECONDS;
+  *is_new = found->group.transition_ends <= in_office + SK_DAY_SECONDS + SK_TRANSITION_SECONDS;
   return *is_new ? SK_OK : SK_WRONG_MESH;
 }
 
@@ -145,7 +146,7 @@ sk_status sk_next_trust(const sk_port *port, const sk_trust *last, sk_trust *nex
   if (next->roots.generation < trusted->generation && !is_known_history(port, next, last, pins)) {
     return SK_ROOT_FORGED; /* i */
   }
-  SK_TRY(limit_handover(next, trusted, is_from_last));
+  SK_TRY(limit_transition(next, trusted, is_from_last));
   if (is_from_last && lacks_something(next, last, now)) return now <= last->not_after ? SK_OK : SK_EXPIRED;
   return accept(next, is_new);
 }
@@ -156,12 +157,12 @@ bool sk_lacks_keys(const sk_port *port, const sk_trust *trust, const sk_group *w
   if (known.bls.size == 0) return trust->group.generation < wanted->generation;
   /* A thief of the previous keys can sign a succession to recovered ones, which would keep the stolen ones valid. */
   const bool keeps_stolen =
-      trust->group.generation == wanted->generation && trust->group.handover_ends > 0 && wanted->handover_ends == 0;
+      trust->group.generation == wanted->generation && trust->group.transition_ends > 0 && wanted->transition_ends == 0;
   return keeps_stolen || !sk_same_keys(known, wanted->keys);
 }
 
 sk_status sk_follow_token(const sk_port *port, const sk_trust *last, sk_trust *next, const sk_pins *pins) {
-  const sk_group offered = next->group; /* each use of the rule can shorten the handover */
+  const sk_group offered = next->group; /* each use of the rule can shorten the transition period */
   bool is_new;
   /* After this check, all generations from the token's on follow from its keys. */
   SK_TRY(sk_next_trust(port, NULL, next, pins, 0, &is_new));

@@ -20,7 +20,7 @@ enum {
   SK_CRL_LIMIT = 1 << 26
 };
 
-enum { SK_SEAT_LIMIT = 32, SK_SKEW_SECONDS = 60, SK_DAY_SECONDS = 86400, SK_HANDOVER_SECONDS = SK_DAY_SECONDS };
+enum { SK_SEAT_LIMIT = 32, SK_SKEW_SECONDS = 60, SK_DAY_SECONDS = 86400, SK_TRANSITION_SECONDS = SK_DAY_SECONDS };
 
 /*
  * Spreads costly checks over several calls with the same input. Each call repeats the cheap checks, makes the first
@@ -196,11 +196,11 @@ sk_member sk_committee_member(const sk_committee *committee, unsigned position);
 
 /* ---- bundle.c ---- */
 
-/* A generation's keys, and during a handover those of the previous one. */
+/* A generation's keys, and during a transition period those of the previous one. */
 typedef struct {
   uint64_t generation;
   sk_keys keys, former;
-  uint64_t handover_ends; /* the succession's `since` plus a day; 0 without previous keys */
+  uint64_t transition_ends; /* the succession's `since` plus a day; 0 without previous keys */
 } sk_group;
 
 typedef struct {
@@ -243,7 +243,7 @@ sk_status sk_bundle_verify(const sk_port *port, sk_bytes encoded, const sk_pins 
 /* Reads a bundle without verifying any signature. */
 sk_status sk_bundle_decode(const sk_port *port, sk_bytes encoded, sk_trust *trust);
 /* Decodes a bundle that was accepted before. */
-sk_status sk_bundle_reopen(const sk_port *port, sk_bytes encoded, uint64_t handover_ends, sk_trust *trust);
+sk_status sk_bundle_reopen(const sk_port *port, sk_bytes encoded, uint64_t transition_ends, sk_trust *trust);
 /* Returns the keys that a bundle has for a generation, or none. */
 sk_keys sk_bundle_keys(const sk_port *port, const sk_trust *trust, uint64_t generation);
 /* Whether successions lead from this generation to the newest. */
@@ -256,7 +256,7 @@ sk_status sk_keys_of(const sk_group *group, uint64_t generation, uint64_t now, s
 /*
  * Applies the rule for the next bundle, which counts only together with sk_bundle_verify, before or after it. `last` is
  * null before the first. Unless `*is_new` is set, the last one stays. To keep `next`, store its bytes and its
- * `handover_ends`, which the rule can shorten.
+ * `transition_ends`, which the rule can shorten.
  */
 sk_status sk_next_trust(const sk_port *port, const sk_trust *last, sk_trust *next, const sk_pins *pins, uint64_t now,
                         bool *is_new);

@@ -143,7 +143,7 @@ static sk_status signature(void) {
 static sk_status keep(const sk_trust *next) {
   replace(&trusted, &next->encoded, 1, UINT64_MAX);
   times = (sk_times){0};
-  return sk_bundle_reopen(&port, trusted, next->group.handover_ends, &trust);
+  return sk_bundle_reopen(&port, trusted, next->group.transition_ends, &trust);
 }
 
 static sk_status bundle(void) {
@@ -174,7 +174,7 @@ static sk_status update(void) {
   for (size_t i = 0; i < SK_COUNT(fields); i++) *fields[i] = bytes();
   pins.place.chain_id = number();
   pins.group.generation = number();
-  pins.group.handover_ends = number();
+  pins.group.transition_ends = number();
   const uint64_t now = number();
   sk_trust next;
   bool is_new;
@@ -183,7 +183,7 @@ static sk_status update(void) {
   if (is_new) SK_TRY(keep(&next));
   print_number(trust.group.generation);
   print_number(is_new);
-  print_number(trust.group.handover_ends > 0);
+  print_number(trust.group.transition_ends > 0);
   return SK_OK;
 }
 
@@ -261,7 +261,7 @@ static sk_status token(void) {
   print(found.code);
   print(found.pins.root);
   print(found.pins.later_root);
-  print_number(found.pins.group.handover_ends);
+  print_number(found.pins.group.transition_ends);
   return SK_OK;
 }
 
@@ -405,7 +405,7 @@ static sk_status assume(void) {
   SK_TRY(sk_bundle_decode(&port, offered, &decoded));
   sk_state next = device->state;
   next.bundle = offered;
-  next.handover_ends = decoded.group.handover_ends;
+  next.transition_ends = decoded.group.transition_ends;
   if (is_recovery) next.kept = (sk_kept){0};
   return sk_commit(device, &next);
 }

@@ -14,7 +14,7 @@ import type { ChainTrust } from "../ca/core/roots/document-kinds.js";
 import { type TrustedBundle, nextBundle } from "../ca/core/next-bundle.js";
 import { trustedRoots } from "../ca/core/roots/root-history.js";
 import { hasSameKey } from "../ca/core/roots/root-steps.js";
-import { isHandover } from "../committee/core/succession.js";
+import { isInTransition } from "../committee/core/succession.js";
 
 /** Name of the file with the last bundle, in a gateway's folder. */
 export const GATEWAY_BUNDLE = "bundle.cbor";
@@ -66,7 +66,9 @@ export class GatewayRoots implements ChainTrust {
     const known = this.trust ?? this.#delivery.groupKeys;
     if (known === undefined || equalBytes(known.keys.ed25519, ed25519)) return true;
     const { former } = known;
-    return former !== undefined && isHandover(former, seconds(this.#clock)) && equalBytes(former.keys.ed25519, ed25519);
+    return (
+      former !== undefined && isInTransition(former, seconds(this.#clock)) && equalBytes(former.keys.ed25519, ed25519)
+    );
   }
 
   /** Returns the earliest certificate for a root's key, since devices have pinned that certificate's fingerprint. */

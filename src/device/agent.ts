@@ -378,7 +378,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
   };
 
   /**
-   * A re-key ends the P-256 issuer without a handover period, and the next one signs only twins of the new keys'
+   * A re-key ends the P-256 issuer without a transition period, and the next one signs only twins of the new keys'
    * certificates. A renewal gives such a certificate once the root has certified those keys.
    */
   const hasLostTwin = async ({ generation }: Certificate): Promise<boolean> =>

@@ -11,7 +11,7 @@ import { splitList } from "../ca/core/x509/list-changes.js";
 import { type MeshAuthority, meshAuthority } from "../ca/core/x509/x509-authority.js";
 import { readCrlFrame } from "../ca/core/x509/x509-crl.js";
 import { decodeDeviceCertificate } from "../ca/core/x509/x509-leaf.js";
-import { isHandover } from "../committee/core/succession.js";
+import { isInTransition } from "../committee/core/succession.js";
 import { derOfPem, isAuthorityOf } from "./certificates/x509-files.js";
 import {
   type TlsFileName,
@@ -121,7 +121,7 @@ async function checkFiles(
 async function problemOfKeys({ agent }: RunOptions): Promise<string | undefined> {
   const [{ trust }, current] = [agent, await agent.certificate()];
   if (trust === undefined || current === undefined || current.generation >= trust.generation) return undefined;
-  const isAccepted = trust.former?.generation === current.generation && isHandover(trust.former, agent.now());
+  const isAccepted = trust.former?.generation === current.generation && isInTransition(trust.former, agent.now());
   return isAccepted ? undefined : "the mesh has replaced the keys that signed tls.crt";
 }
 

@@ -1,7 +1,7 @@
 /** Decides when a device renews, enrols again, and asks members for their news and their time. */
 import { seconds } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { CLOCK_SKEW_SECONDS, HANDOVER_SECONDS } from "../base/statements/cose.js";
+import { CLOCK_SKEW_SECONDS, TRANSITION_SECONDS } from "../base/statements/cose.js";
 import { renewalTime } from "./mesh/backoff.js";
 import type { MemberNews } from "./mesh/member-news.js";
 import type { MeshClock } from "./mesh/mesh-clock.js";
@@ -18,7 +18,7 @@ const REVOKED_RETRY = { stepSeconds: 10, longestSeconds: 1_800 } as const;
  * that is behind causes no error: it only delays the renewal. A confirmation also reveals new group keys, which the
  * device has to notice while the old keys are still accepted.
  */
-export const CLOCK_SECONDS = { answered: HANDOVER_SECONDS / 4, unanswered: 600 } as const;
+export const CLOCK_SECONDS = { answered: TRANSITION_SECONDS / 4, unanswered: 600 } as const;
 /**
  * Default seconds between the checks of `device run`. It checks for a newer CRL (`list`) or, if it keeps none, whether
  * the device itself is revoked or held (`standing`).
@@ -29,14 +29,14 @@ const ENROL_AGAIN: ReadonlySet<string> = new Set(["grace-over", "generation-old"
 
 /**
  * Returns when to renew, in seconds since 1970. A certificate under replaced group keys is renewed early, since those
- * keys are accepted only for `HANDOVER_SECONDS` after a re-key.
+ * keys are accepted only for `TRANSITION_SECONDS` after a re-key.
  */
 export function dueTime(current: Certificate, trust: MeshTrust | undefined, jitter: number): number {
   const usual = renewalTime(current, jitter);
   if (trust === undefined || current.generation >= trust.generation) return usual;
   if (trust.former?.generation !== current.generation) return current.notBefore;
   const { since } = trust.former;
-  return Math.min(usual, renewalTime({ notBefore: since, expires: since + HANDOVER_SECONDS }, jitter));
+  return Math.min(usual, renewalTime({ notBefore: since, expires: since + TRANSITION_SECONDS }, jitter));
 }
 
 export interface ClockChecks {

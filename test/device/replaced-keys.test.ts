@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { HANDOVER_SECONDS, KEY_TYPE } from "../../src/base/statements/cose.js";
+import { TRANSITION_SECONDS, KEY_TYPE } from "../../src/base/statements/cose.js";
 import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
 import { decodeBundle, encodeBundle } from "../../src/ca/core/bundle.js";
 import { runOnce } from "../../src/device/run-once.js";
@@ -122,21 +122,21 @@ describe("a device after a change of the group keys", () => {
       expect(requests()).to.deep.equal(before);
     });
 
-  it("exports the link to the previous keys only during the handover, even if no validator answers", async () => {
+  it("exports the link to the previous keys only during the transition period, even if no validator answers", async () => {
     await mesh.rekey();
     await exported();
     for (const validator of mesh.validators) validator.misbehaviour = "dead";
     expect(await filesWith(rootsPem([mesh.linkCertificate()]))).to.deep.equal(["ca.crt", "tls.p12"]);
-    pass(HANDOVER_SECONDS);
+    pass(TRANSITION_SECONDS);
     expect(await exported()).to.equal(rootsPem([mesh.ownCertificate()]));
     expect(await filesWith(rootsPem([mesh.linkCertificate()]))).to.deep.equal([]);
   });
 
-  it("withdraws the link after the handover from a folder that gets no other material", async () => {
+  it("withdraws the link after the transition period from a folder that gets no other material", async () => {
     await mesh.rekey();
     await exported();
     await device.agent.enrol({ x509: false });
-    pass(HANDOVER_SECONDS);
+    pass(TRANSITION_SECONDS);
     expect(await codeOf(exported())).to.equal("no-x509");
     expect(await filesWith(rootsPem([mesh.linkCertificate()]))).to.deep.equal([]);
   });
@@ -163,13 +163,13 @@ describe("a device after a change of the group keys", () => {
     expect(await once()).to.equal("done");
   });
 
-  it("exports no retired authority after the handover, and the new one once the root has certified it", async () => {
+  it("exports no retired authority after the transition period, and the new one once the root has certified it", async () => {
     const retired = await exported();
     await mesh.rekey();
     const certified = decodeBundle(mesh.bundle);
     mesh.bundles.push(encodeBundle({ ...certified, crossCertificates: certified.crossCertificates.slice(0, 1) }));
     expect(await exported()).to.equal(retired);
-    pass(HANDOVER_SECONDS);
+    pass(TRANSITION_SECONDS);
     expect(new X509Certificate(await exported()).ca).to.equal(false);
     expect([await device.store.pemFile("ca"), warnings]).to.deep.equal([undefined, ["no-x509"]]);
 
@@ -258,7 +258,7 @@ describe("a device after a change of the group keys", () => {
         return shown.includes(true);
       };
       expect([await isShown(), await isShown()]).to.deep.equal([true, true]);
-      Object.assign(device.agent.trust?.former ?? {}, { since: device.agent.now() - HANDOVER_SECONDS });
+      Object.assign(device.agent.trust?.former ?? {}, { since: device.agent.now() - TRANSITION_SECONDS });
       expect(await isShown()).to.equal(false);
     });
   });
@@ -272,7 +272,7 @@ describe("a device after a change of the group keys", () => {
       await device.agent.refreshBundle();
       expect(await codeOf(exported())).to.equal("no-x509");
       expect(await filesWith(retired)).to.deep.equal(["ca.crt", "tls.p12"]);
-      pass(HANDOVER_SECONDS);
+      pass(TRANSITION_SECONDS);
       const stop = new AbortController();
       const agent = { ...device.agent, renewIfDue: async () => undefined };
       const told = () =>
@@ -299,7 +299,7 @@ describe("a device after a change of the group keys", () => {
       await device.agent.renew({ x509: false });
       await mesh.rekey();
       await device.agent.refreshBundle();
-      pass(HANDOVER_SECONDS);
+      pass(TRANSITION_SECONDS);
       await (state === "tls.key is lost" ? rm(join(folder, "tls.key")) : writeFile(join(folder, "ca.crt"), leaf));
       expect(await codeOf(exported())).to.equal("no-x509");
       expect(await filesWith(retired)).to.deep.equal([]);

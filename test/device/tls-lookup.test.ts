@@ -25,7 +25,7 @@ import {
   extension,
   keyIdentifier,
 } from "../../src/base/encoding/x509/x509.js";
-import { CLOCK_SKEW_SECONDS, HANDOVER_SECONDS } from "../../src/base/statements/cose.js";
+import { CLOCK_SKEW_SECONDS, TRANSITION_SECONDS } from "../../src/base/statements/cose.js";
 import { X509_OID } from "../../src/base/statements/x509.js";
 import { rootsPem } from "../../src/ca/client/roots/device-roots.js";
 import { decodeBundle } from "../../src/ca/core/bundle.js";
@@ -158,11 +158,11 @@ describe("mutual TLS with a lookup in the revocation list", () => {
       expect(await outcome(await call(renewed, serverOf(waiting)))).to.equal("CERT_REVOKED");
     });
 
-  it("refuses a peer of the previous keys from the end of the handover, also before a refresh", async () => {
+  it("refuses a peer of the previous keys from the end of the transition period, also before a refresh", async () => {
     await mesh.rekey();
     const { agent, keystore } = calling as TestDevice;
     const { chain, ca, crl } = await tlsMaterial(agent, keystore);
-    const end = (agent.trust?.former?.since as number) + HANDOVER_SECONDS;
+    const end = (agent.trust?.former?.since as number) + TRANSITION_SECONDS;
     expect(decodeX509Certificate(mesh.linkCertificate(), "link").notAfter).to.equal(end - 1);
     const list = new TlsList(derOf(crl), ca);
     const codes = [end - 1, end].map((now) => list.refusalOf(derOf(chain), now)?.code);
@@ -327,7 +327,7 @@ describe("mutual TLS with a lookup in the revocation list", () => {
       const [socket] = (await once(server, "secureConnection")) as [TLSSocket];
       socket.on("error", () => undefined);
       cleanUp.push(() => socket.destroy());
-      mesh.clock.now = () => Date.now() + 1000 * HANDOVER_SECONDS;
+      mesh.clock.now = () => Date.now() + 1000 * TRANSITION_SECONDS;
       mesh.nextHead();
       await tls.refresh();
       expect(socket.destroyed).to.equal(true);

@@ -45,7 +45,7 @@ static bool bundle(sk_bytes input) {
   if (sk_bundle_verify(port, input, &pins, FUZZ_NOW, NULL, &found) != SK_OK) return false;
   for (unsigned i = 0; i < found.committee.size; i++) fuzz_touch(sk_committee_member(&found.committee, i).bls_key);
   /* A device must be able to load whatever it has accepted. */
-  FUZZ_CHECK(sk_bundle_reopen(port, input, found.group.handover_ends, &found) == SK_OK);
+  FUZZ_CHECK(sk_bundle_reopen(port, input, found.group.transition_ends, &found) == SK_OK);
   return true;
 }
 

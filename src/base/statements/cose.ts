@@ -87,7 +87,7 @@ export type RevocationReason = (typeof REVOCATION_REASON)[keyof typeof REVOCATIO
  * Seconds for which signatures of a replaced generation of keys remain valid: the default lifetime of a
  * certificate.
  */
-export const HANDOVER_SECONDS = 86_400;
+export const TRANSITION_SECONDS = 86_400;
 
 /** Maximum difference between two correct clocks, in seconds. */
 export const CLOCK_SKEW_SECONDS = 60;

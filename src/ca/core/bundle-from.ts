@@ -22,7 +22,7 @@ export function generationsFrom<Certificate>(
 ): Generations<Certificate> {
   const lastCertified = Math.max(...certified.keys());
   const newest = Math.max(lastCertified, ...successions.map(({ generation }) => generation));
-  // Begin before the newest keys at the latest, since the succession to them defines the handover period.
+  // Begin before the newest keys at the latest, since the succession to them defines the transition period.
   const starts = [...certified.keys(), ...(history?.earlier ?? []).map(({ generation }) => generation)].filter(
     (generation) => generation <= Math.min(trusted, newest - 1),
   );

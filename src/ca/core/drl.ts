@@ -15,7 +15,7 @@ import { type Reader, bytes, nullable, oneOf, tuple, uint } from "../../base/enc
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import { type GroupKeys, type SignatureChecks, verifyByGroup } from "../../base/encoding/signatures.js";
 import { when } from "../../base/statements/time.js";
-import { type FormerKeys, isHandover } from "../../committee/core/succession.js";
+import { type FormerKeys, isInTransition } from "../../committee/core/succession.js";
 import { type GraceUsed, checkedGrace, graceUsed } from "./grace.js";
 import { checkListAge } from "./list-age.js";
 
@@ -210,7 +210,7 @@ export function showsListed(proof: DrlProof, index: number): boolean {
 export interface HeadTrust extends HeadDomains {
   readonly keys: GroupKeys;
   /**
-   * The previous generation's keys. Heads signed with them stay valid until they expire, or until the transition time
+   * The previous generation's keys. Heads signed with them stay valid until they expire, or until the transition period
    * after the re-key ends.
    */
   readonly former?: FormerKeys | undefined;
@@ -227,11 +227,11 @@ export function knownTime({ trust, now, memory }: Pick<ProofVerifier, "trust" | 
 }
 
 /**
- * Whether a head may be signed by the previous group keys: it must predate the re-key, and the transition time in which
- * those keys are still accepted must not be over. Without a clock, the head must also expire within that time.
+ * Whether a head may be signed by the previous group keys: it must predate the re-key, and the transition period in
+ * which those keys are still accepted must not be over. Without a clock, the head must also expire within that time.
  */
 function countsUnder(former: FormerKeys, { issued, expires }: DrlHead, verifier: ProofVerifier): boolean {
-  return issued <= former.since && isHandover(former, verifier.now ?? Math.max(expires, knownTime(verifier)));
+  return issued <= former.since && isInTransition(former, verifier.now ?? Math.max(expires, knownTime(verifier)));
 }
 
 /**

@@ -10,7 +10,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { type X509Certificate, decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { readMeshFacts } from "../../base/encoding/x509/x509-root.js";
-import { type GenerationTrust, isHandover, isSameKeys } from "../../committee/core/succession.js";
+import { type GenerationTrust, isInTransition, isSameKeys } from "../../committee/core/succession.js";
 import {
   type BundlePins,
   type MeshTrust,
@@ -100,7 +100,7 @@ export function nextBundle(
   }
   if (!isKnownHistory(found, known, pins)) expectHistorySigner(found, trusted);
 
-  const bundle = hasUnknownFormerKeys(found, trusted) ? withSafeHandover(offered, found, kept?.trust) : offered;
+  const bundle = hasUnknownFormerKeys(found, trusted) ? withSafeTransition(offered, found, kept?.trust) : offered;
   const trust = bundle === offered ? found : verifyBundle(bundle, pins, checks);
   if (kept === undefined || !lacks({ bundle, trust }, kept, pins.now)) return accepted(bundle, trust);
   return isValid(kept.trust, pins.now) ? kept : { ...kept, trust: verifyBundle(kept.bundle, pins, checks) };
@@ -123,7 +123,7 @@ function accepted(bundle: Uint8Array, trust: MeshTrust): TrustedBundle {
   const { former, committee, validity } = trust;
   const inOffice = committee?.issued ?? validity.notBefore;
   if (former === undefined || former.since <= inOffice + MAXIMUM_SINCE_LEAD) return { bundle, trust, isNew: true };
-  const message = `the bundle's handover begins ${former.since - inOffice} s after its new keys were in office, but the limit is ${MAXIMUM_SINCE_LEAD} s`;
+  const message = `the bundle's transition period begins ${former.since - inOffice} s after its new keys were in office, but the limit is ${MAXIMUM_SINCE_LEAD} s`;
   throw new Refusal("wrong-mesh", message, { field: "bundle.successions", advice: STOLEN_KEY_ADVICE });
 }
 
@@ -242,9 +242,9 @@ function expectHistorySigner({ roots }: MeshTrust, trusted: GenerationTrust): vo
 }
 
 /**
- * Whether `found` has the trusted generation, but another handover to it, during which the verifier would accept other
- * keys. Only the previous keys sign a succession: their thief can prolong the handover, and a thief of the root key can
- * invent previous keys.
+ * Whether `found` has the trusted generation, but another transition period to it, during which the verifier would
+ * accept other keys. Only the previous keys sign a succession: their thief can prolong the transition period, and a
+ * thief of the root key can invent previous keys.
  */
 function hasUnknownFormerKeys({ generation, former }: MeshTrust, trusted: GenerationTrust): boolean {
   if (generation !== trusted.generation || former === undefined) return false;
@@ -252,11 +252,11 @@ function hasUnknownFormerKeys({ generation, former }: MeshTrust, trusted: Genera
 }
 
 /**
- * Returns the bundle with the earlier of two handovers from the same keys, since either may be their thief's. Removes
- * any other handover.
+ * Returns the bundle with the earlier of two transition periods from the same keys, since either may be their thief's.
+ * Removes any other transition period.
  * @throws Refusal `wrong-mesh` if nothing but the successions leads to the newest keys
  */
-function withSafeHandover(
+function withSafeTransition(
   offered: Uint8Array,
   { generation, former }: MeshTrust,
   known: MeshTrust | undefined,
@@ -292,7 +292,7 @@ function lacks(offered: Omit<TrustedBundle, "isNew">, last: TrustedBundle, now: 
   if (found.generation !== known.generation) return false;
   if ((found.committee?.tick ?? -1) < (known.committee?.tick ?? -1)) return true;
   const { former } = known;
-  const isRunning = former !== undefined && (now === undefined || isHandover(former, now));
+  const isRunning = former !== undefined && (now === undefined || isInTransition(former, now));
   if (isRunning && found.former === undefined) return true;
   const isCertified = (bundle: Uint8Array): boolean => newestFactsIn(bundle).generation === known.generation;
   return isCertified(last.bundle) && !isCertified(offered.bundle);

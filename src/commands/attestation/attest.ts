@@ -28,7 +28,7 @@ import { writeOutput } from "../../base/runtime/output.js";
 import { pause } from "../../base/runtime/clock.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { parseCount } from "../../base/runtime/option-values.js";
-import { HANDOVER_SECONDS, KEY_TYPE } from "../../base/statements/cose.js";
+import { TRANSITION_SECONDS, KEY_TYPE } from "../../base/statements/cose.js";
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import { registerClaims } from "./claims.js";
@@ -119,9 +119,9 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
       const facts = describeRecord(record);
       context.print(facts, `device ${record.index} until ${when(record.expires)}: ${facts.verdict}`);
       if (record.issued <= failed) return RETRY_SECONDS;
-      // After a re-key, records signed by the old keys stay valid only for `HANDOVER_SECONDS`, so renew within that
+      // After a re-key, records signed by the old keys stay valid only for `TRANSITION_SECONDS`, so renew within that
       // time.
-      const lifetime = Math.min(record.expires - record.issued, HANDOVER_SECONDS);
+      const lifetime = Math.min(record.expires - record.issued, TRANSITION_SECONDS);
       return Math.max(RETRY_SECONDS, record.issued + lifetime / 2 - nowSeconds());
     };
     if (options.watch !== true) return void (await once());

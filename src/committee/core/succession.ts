@@ -4,7 +4,7 @@
  */
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { blsKeyHash } from "../../base/crypto/points.js";
-import { HANDOVER_SECONDS } from "../../base/statements/cose.js";
+import { TRANSITION_SECONDS } from "../../base/statements/cose.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { bytes, tuple, uint } from "../../base/encoding/reader.js";
@@ -100,13 +100,13 @@ export function checkGeneration(found: number, trusted: number): void {
 
 /**
  * The keys that verify a certificate of generation `found`: the newest ones, or the previous ones for
- * `HANDOVER_SECONDS` after a re-key.
+ * `TRANSITION_SECONDS` after a re-key.
  * @param now seconds since 1970; undefined if `trust` contains the previous keys only while they are accepted
  * @throws Refusal `generation-old` or `generation-unknown`
  */
 export function keysOf(found: number, trust: GenerationTrust, now: number | undefined): GroupKeys {
   const { former } = trust;
-  if (former?.generation === found && (now === undefined || isHandover(former, now))) return former.keys;
+  if (former?.generation === found && (now === undefined || isInTransition(former, now))) return former.keys;
   checkGeneration(found, trust.generation);
   return trust.keys;
 }
@@ -128,14 +128,14 @@ export function keysOfCertificate(
 
 /** Whether certificates of generation `found` are permanently invalid. */
 export function isReplaced(found: number, { generation, former }: GenerationTrust, now: number): boolean {
-  if (former?.generation === found && isHandover(former, now)) return false;
+  if (former?.generation === found && isInTransition(former, now)) return false;
   return found < generation;
 }
 
 /** Whether signatures of the previous keys are still accepted. */
-export function isHandover({ since }: FormerKeys, now: number): boolean {
+export function isInTransition({ since }: FormerKeys, now: number): boolean {
   // False if `now` is NaN.
-  return now < since + HANDOVER_SECONDS;
+  return now < since + TRANSITION_SECONDS;
 }
 
 /** The keys of one generation, and their certification. */

@@ -6,7 +6,7 @@ import { CA_PATH } from "../../ca/core/paths.js";
 import { checkSignedBySwarm, signedBySwarm } from "../../ca/core/x509/x509-authority.js";
 import { linkToSign } from "../../ca/core/x509/x509-link.js";
 import { GatherError } from "../../committee/core/gather.js";
-import { isHandover } from "../../committee/core/succession.js";
+import { isInTransition } from "../../committee/core/succession.js";
 import type { IssuanceContext } from "./issuance.js";
 import { derOfPem, isAuthorityOf } from "./x509-files.js";
 
@@ -17,10 +17,10 @@ const RETRY_SECONDS = 600;
 /** An Ed25519 certificate ends with its signature. */
 const SIGNATURE_BYTES = 64;
 
-/** Returns the link's TBSCertificate during a handover period, if `ca` has the new keys. */
+/** Returns the link's TBSCertificate during a transition period, if `ca` has the new keys. */
 function wantedLink({ mesh }: Context, ca: Uint8Array | undefined, now: number): Uint8Array | undefined {
   const { keys, former } = mesh.trust;
-  if (ca === undefined || former === undefined || !isHandover(former, now) || !isAuthorityOf(ca, keys))
+  if (ca === undefined || former === undefined || !isInTransition(former, now) || !isAuthorityOf(ca, keys))
     return undefined;
   return linkToSign(derOfPem(ca) as Uint8Array, former);
 }

@@ -12,7 +12,7 @@ type Context = Pick<IssuanceContext, "store" | "mesh" | "checks" | "clock">;
 /** Seconds between requests for a bundle in which the root has certified the current keys. */
 const BUNDLE_SECONDS = 600;
 
-/** Removes `ca.pem` if its keys are neither current nor in handover. Makes no request. */
+/** Removes `ca.pem` if its keys are neither current nor in their transition period. Makes no request. */
 export async function dropRetiredAuthority({ store, mesh, clock }: Context): Promise<void> {
   if (store.isShared === true || !mesh.hasTrust) return;
   const stored = await store.pemFile("ca");
@@ -56,7 +56,7 @@ export function authorityFollower(context: Context, awaitCertification: Check): 
 
 /**
  * Returns the stored files. `ca` never has a root, whose key alone could certify a peer: the mesh's own certificate
- * verifies chains under every root. During the handover period of a re-key, the link certificate follows it.
+ * verifies chains under every root. During the transition period of a re-key, the link certificate follows it.
  *
  * After a change of the group keys, a device without a trusted authority gets its own
  * certificate as `ca`, which can certify no peer. An empty or missing file would not fail closed: servers keep their

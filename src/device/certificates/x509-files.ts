@@ -15,7 +15,7 @@ import { deviceNames, meshLabel } from "../../base/encoding/x509/x509-names.js";
 import type { DeviceSignatures, GroupKeys } from "../../base/encoding/signatures.js";
 import { CA_PATH } from "../../ca/core/paths.js";
 import { GatherError } from "../../committee/core/gather.js";
-import { type GenerationTrust, isHandover, isReplaced } from "../../committee/core/succession.js";
+import { type GenerationTrust, isInTransition, isReplaced } from "../../committee/core/succession.js";
 import { REFUSED, certifiedNames } from "../../ca/core/names/host-names.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../base/statements/cose.js";
@@ -130,9 +130,12 @@ export function isAuthorityOf(content: Uint8Array | undefined, keys: GroupKeys):
   return known !== undefined && isGood(() => decodeX509Certificate(known, "ca")) && hasKey(known, keys);
 }
 
-/** Whether a PEM file begins with a certificate of the current keys, or of the previous ones during their handover. */
+/**
+ * Whether a PEM file begins with a certificate of the current keys, or of the previous ones during their transition
+ * period.
+ */
 export function isTrustedAuthority(content: Uint8Array, { keys, former }: GenerationTrust, now: number): boolean {
-  const accepted = former !== undefined && isHandover(former, now) ? [keys, former.keys] : [keys];
+  const accepted = former !== undefined && isInTransition(former, now) ? [keys, former.keys] : [keys];
   return accepted.some((one) => isAuthorityOf(content, one));
 }
 

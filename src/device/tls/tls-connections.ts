@@ -5,7 +5,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
 import { type MeshAuthority, meshAuthority } from "../../ca/core/x509/x509-authority.js";
-import { isHandover } from "../../committee/core/succession.js";
+import { isInTransition } from "../../committee/core/succession.js";
 import type { Agent } from "../agent.js";
 import type { TlsList } from "./tls-list.js";
 
@@ -134,7 +134,7 @@ export class TlsConnections {
     const { trust } = agent;
     if (trust === undefined || equalBytes(keyId, meshAuthority(trust).keyId)) return false;
     const { former, committee } = trust;
-    if (former === undefined || !isHandover(former, Math.max(agent.now(), committee?.issued ?? 0))) return true;
+    if (former === undefined || !isInTransition(former, Math.max(agent.now(), committee?.issued ?? 0))) return true;
     return !equalBytes(keyId, meshAuthority({ ...trust, keys: former.keys }).keyId);
   }
 

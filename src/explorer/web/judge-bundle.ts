@@ -6,7 +6,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import type { X509Certificate } from "../../base/encoding/x509/x509.js";
 import { nobleSignatures } from "../../base/encoding/signatures.js";
 import { verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
-import { HANDOVER_SECONDS } from "../../base/statements/cose.js";
+import { TRANSITION_SECONDS } from "../../base/statements/cose.js";
 import { decodeBundle, rootsIn } from "../../ca/core/bundle.js";
 import { type TrustedBundle, nextBundle } from "../../ca/core/next-bundle.js";
 import { checkGeneration } from "../../committee/core/succession.js";
@@ -35,9 +35,9 @@ export function judgeBundle(encoded: Uint8Array, trust: Trust, mesh: Mesh, time:
   });
   trial.try("Generation", "its newest group keys match the ledger", () => {
     checkGeneration(next?.trust.generation ?? 0, mesh.generation);
-    // `nextBundle` removes a handover that it cannot confirm. One that is over makes no difference.
+    // `nextBundle` removes a transition period that it cannot confirm. One that is over makes no difference.
     const since = bundle.successions?.at(-1)?.since ?? 0;
-    if (next?.bundle === encoded || time >= since + HANDOVER_SECONDS) return;
+    if (next?.bundle === encoded || time >= since + TRANSITION_SECONDS) return;
     throw new Refusal("wrong-mesh", "the ledger does not have the bundle's last succession");
   });
   const facts: Facts = [

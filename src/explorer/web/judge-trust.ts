@@ -43,7 +43,7 @@ function formerKeys({ generations: [newest, before] }: Trust): FormerKeys | unde
 /** Adds the check of a certificate's generation to `trial`, and returns the keys for its signature. */
 export function tryGeneration(trial: Trial, generation: number, mesh: Mesh, time: number): GroupKeys {
   let { keys } = mesh;
-  const standing = generation === mesh.generation ? "the newest" : "in the handover period to the newest";
+  const standing = generation === mesh.generation ? "the newest" : "in the transition period to the newest";
   trial.try("Group keys", `generation ${generation}, ${standing}`, () => {
     keys = keysOf(generation, mesh, time);
   });

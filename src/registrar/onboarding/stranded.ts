@@ -4,7 +4,7 @@ import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
-import { isHandover } from "../../committee/core/succession.js";
+import { isInTransition } from "../../committee/core/succession.js";
 import { policyOf } from "../../fleet/fleet-policy.js";
 import { FleetRecord, type IssuedCertificate } from "../../fleet/fleet-record.js";
 import { isHistoryMissing } from "../../ledger/pruning.js";
@@ -41,7 +41,7 @@ export async function readStanding({
   issuer,
 }: Issuing): Promise<Standing> {
   const [now, { generation, former }] = [seconds(systemClock), groupKeys];
-  const oldest = BigInt(former !== undefined && isHandover(former, now) ? former.generation : generation);
+  const oldest = BigInt(former !== undefined && isInTransition(former, now) ? former.generation : generation);
   const keysSince = oldest === 1n ? 0 : await inOfficeSince(ledger, oldest);
   const certificates = new Map<number, LastCertificate>();
   const record = new FleetRecord({ ledger, wallet: turn.registrar.wallet, fleetId });

@@ -13,7 +13,7 @@ import { commit, g1 } from "../../../src/base/crypto/group.js";
 import { storeEvidenceSettings } from "../../../src/attestation/client/collectors/settings.js";
 import { publicKeyStruct } from "../../../src/ledger/points.js";
 import { Projection } from "../../../src/ledger/projection.js";
-import { HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
+import { TRANSITION_SECONDS } from "../../../src/base/statements/cose.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 import type { Committee } from "../../../src/committee/node/office/committee.js";
 import { identitiesOf } from "../../../src/attestation/node/anonymous/open-credentials.js";
@@ -88,7 +88,7 @@ describe("anonymous credentials after a re-key", () => {
 
   it("are obtained although the device's record outlasts the keys that signed it", async () => {
     await rekey();
-    mesh.clock.milliseconds += 1_000 * (HANDOVER_SECONDS + 1);
+    mesh.clock.milliseconds += 1_000 * (TRANSITION_SECONDS + 1);
     await device.agent.enrol();
     expect((await obtain()).keyNumber).to.equal(2);
     expect((await presented()).keyNumber).to.equal(2);

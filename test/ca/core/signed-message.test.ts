@@ -7,7 +7,7 @@ import { decodeCoseSign1, encodeCoseSign1, encodeSignedObject, signObject } from
 import { isSignedByDevice } from "../../../src/base/encoding/cose-key.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
-import { COSE_ALG, COSE_HEADER, COSE_TYP, HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
+import { COSE_ALG, COSE_HEADER, COSE_TYP, TRANSITION_SECONDS } from "../../../src/base/statements/cose.js";
 import { decodeCertificate } from "../../../src/ca/core/certificate.js";
 import type { DrlHead } from "../../../src/ca/core/drl.js";
 import { decodeAnswer, decodePresentation } from "../../../src/ca/core/presentation.js";
@@ -210,14 +210,14 @@ describe("a signed message", () => {
       expect(verdict(message, later)).to.equal("revoked");
     });
 
-    it("accepts a message under replaced group keys only if it arrived within the handover period", () => {
+    it("accepts a message under replaced group keys only if it arrived within the transition period", () => {
       const keys = { bls: blstBls.publicKey(seed("next").fill(1, 0, 1)), ed25519: ed25519Holder("next").key.bytes };
       const former = { generation: 1, keys: trust.keys, since: NOW };
-      const after = { trust: { ...trust, generation: 2, keys, former }, now: NOW + 3 * HANDOVER_SECONDS };
+      const after = { trust: { ...trust, generation: 2, keys, former }, now: NOW + 3 * TRANSITION_SECONDS };
       expect(verdict(message, { ...after, receivedAt: NOW + 10 })).to.equal("accepted");
       // A thief of the replaced keys can sign a head without an end.
       const forged = changed(message, { drlProof: proofAt(NOW, "clear", { expires: 2 * NOW }) });
-      const late = { receivedAt: NOW + HANDOVER_SECONDS, maximumAgeSeconds: Infinity };
+      const late = { receivedAt: NOW + TRANSITION_SECONDS, maximumAgeSeconds: Infinity };
       expect(verdict(forged, { ...after, ...late })).to.equal("generation-old");
       const recovered = { ...after.trust, former: undefined };
       expect(verdict(message, { ...after, trust: recovered, receivedAt: NOW })).to.equal("generation-old");

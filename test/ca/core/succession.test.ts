@@ -16,7 +16,7 @@ import { HeadMemory } from "../../../src/ca/core/head-memory.js";
 import type { GroupKeys } from "../../../src/base/encoding/signatures.js";
 import { type Succession, successionDigest } from "../../../src/committee/core/succession.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
-import { COSE_ALG, HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
+import { COSE_ALG, TRANSITION_SECONDS } from "../../../src/base/statements/cose.js";
 import {
   NOW,
   certificateFields,
@@ -113,11 +113,11 @@ describe("the chain of generations", () => {
     expectRefusal(() => verifyBundle(encoded, pins, checks), "generation-old");
   });
 
-  it("accepts certificates of the previous generation until the handover period is over, and no older ones", async () => {
+  it("accepts certificates of the previous generation until the transition period is over, and no older ones", async () => {
     const { generation, keys, former } = await trustOf(LINKS, listBy(third, 3));
     const known = { externalAad, generation, keys, former };
     const certificateOf = ({ sign }: Holder, of: number): Uint8Array => {
-      const fields = { notBefore: NOW - 200, expires: NOW + 2 * HANDOVER_SECONDS, generation: of };
+      const fields = { notBefore: NOW - 200, expires: NOW + 2 * TRANSITION_SECONDS, generation: of };
       const payload = certificatePayload(certificateFields(fields));
       return encodeCertificate(COSE_ALG.bls, payload, sign(certificateToSign(COSE_ALG.bls, externalAad, payload)));
     };
@@ -129,13 +129,13 @@ describe("the chain of generations", () => {
     }
     expectRefusal(() => verifyCertificate(certificateOf(third, 2), known, NOW, checks), "bad-signature");
     expectRefusal(() => verifyCertificate(certificateOf(first, 1), known, NOW, checks), "generation-old");
-    const over = SINCE + HANDOVER_SECONDS;
+    const over = SINCE + TRANSITION_SECONDS;
     expectRefusal(() => verifyCertificate(certificateOf(second, 2), known, over, checks), "generation-old");
     expect(verifyCertificate(certificateOf(third, 3), known, over, checks).generation).to.equal(3);
   });
 
   describe("revocation heads of the previous keys", () => {
-    const over = SINCE + HANDOVER_SECONDS;
+    const over = SINCE + TRANSITION_SECONDS;
     const headOf = (by: Holder, issued: number, { number = issued, expires = NOW + 600 } = {}) => {
       const head = { number, root: seed(`list ${number} at ${issued}`), words: 1, issued, expires, blockNumber: 1 };
       const signature = by.sign(drlHeadToSign(COSE_ALG.bls, head, { externalAad, revocations }));

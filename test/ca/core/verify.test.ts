@@ -12,7 +12,7 @@ import {
 } from "../../../src/ca/core/presentation.js";
 import type { RefusalCode } from "../../../src/base/encoding/refusal.js";
 import { type VerificationRequest, verifyPresentation } from "../../../src/ca/core/verify.js";
-import { COSE_ALG, COSE_TYP, HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
+import { COSE_ALG, COSE_TYP, TRANSITION_SECONDS } from "../../../src/base/statements/cose.js";
 import { codeOf } from "../../errors.js";
 import {
   NOW,
@@ -176,8 +176,8 @@ describe("presentation", () => {
     expectRefused(await present({ certificate: issue({ expires: NOW }) }), "expired", at(NOW));
   });
 
-  it("refuses retired keys without a clock once a committee list is from after the handover period", async () => {
-    const [since, over] = [NOW, NOW + HANDOVER_SECONDS];
+  it("refuses retired keys without a clock once a committee list is from after the transition period", async () => {
+    const [since, over] = [NOW, NOW + TRANSITION_SECONDS];
     const former = { generation: trust.generation, keys: trust.keys, since };
     const keys = { ...trust.keys, ed25519: seed("next key") };
     const rekeyed = { ...trust, generation: trust.generation + 1, keys, former };

@@ -8,7 +8,7 @@ import { expect } from "chai";
 
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
-import { HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
+import { TRANSITION_SECONDS } from "../../../src/base/statements/cose.js";
 import { decodeBundle, encodeBundle } from "../../../src/ca/core/bundle.js";
 import { writeGatewayKeys } from "../../../src/coap/folder.js";
 import { takeBundle } from "../../../src/device/verifier/last-bundle.js";
@@ -198,8 +198,8 @@ describe("the last bundle of commands", () => {
       const path = join(folder, role === "cert" ? `${MEMORY}.json` : "head.json");
       (await openHeadMemory(path)).remember({ number: 1, issued: NOW + 1e8, root: seed("list") }, seed("head"));
       const fingerprint = await mesh.recover();
-      // The handover is over at once, so the next true bundle drops the succession.
-      const successions = [link(group(1), group(2), NOW - HANDOVER_SECONDS)];
+      // The transition period is over at once, so the next true bundle drops the succession.
+      const successions = [link(group(1), group(2), NOW - TRANSITION_SECONDS)];
       for (const changes of [{ successions }, {}]) {
         const bundle = encodeBundle({ ...decodeBundle(await mesh.bundle()), ...changes });
         if (role === "cert") await codeOf(verifier.offer(bundle, group(2)));

@@ -10,7 +10,7 @@ import { generateDeviceKey } from "../../../src/ca/client/provisioning/identity.
 import { type JoinToken, decodeJoinToken, encodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
 import { DEVICE_KDF } from "../../../src/ca/client/provisioning/keystore.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
-import { HANDOVER_SECONDS } from "../../../src/base/statements/cose.js";
+import { TRANSITION_SECONDS } from "../../../src/base/statements/cose.js";
 import { joinDevice } from "../../../src/device/joining/join.js";
 import { type JoinSteps, joinWith } from "../../../src/device/joining/join-steps.js";
 import { openWithChoices } from "../../../src/device/open.js";
@@ -183,7 +183,7 @@ describe("a device with a join token", () => {
   it("keeps its key with a reissued token after it has missed a re-key", async () => {
     const { key } = (await joined(tokenWithCode(mesh))).certificate;
     await mesh.rekey();
-    pass(2 * HANDOVER_SECONDS);
+    pass(2 * TRANSITION_SECONDS);
     expect((await joined(tokenWithCode(mesh))).certificate).to.deep.include({ key, generation: 2 });
     expect(recoveries).to.equal(0);
   });

@@ -10,7 +10,7 @@ import { decodeDeviceCertificate, verifyDeviceCertificate } from "../../../src/c
 import { meshLabel } from "../../../src/base/encoding/x509/x509-names.js";
 import { derOfPem } from "../../../src/device/certificates/x509-files.js";
 import { preSharedKeyIdentity } from "../../../src/ca/core/pre-shared-key.js";
-import { COSE_ALG, HANDOVER_SECONDS, KEY_TYPE } from "../../../src/base/statements/cose.js";
+import { COSE_ALG, TRANSITION_SECONDS, KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { softwareIdentity, generateDeviceKey } from "../../../src/ca/client/provisioning/identity.js";
 import { makeCsr } from "../../ca/core/x509/csr-fixture.js";
 import { NOW, meshId } from "../../ca/core/fixtures.js";
@@ -424,7 +424,7 @@ describe("enrolment of a device", () => {
     expect(restarted.trust?.committee?.tick).to.equal(2);
   });
 
-  it("refuses a bundle without the committee list, and one without the succession from its keys during the handover period", async () => {
+  it("refuses a bundle without the committee list, and one without the succession from its keys during the transition period", async () => {
     const { agent } = await makeDevice(mesh);
     await agent.adoptBundle(mesh.bundle);
     expect(await agent.adoptBundle(await mesh.rekeyedBundle(50, "list"))).to.equal(false);
@@ -433,7 +433,7 @@ describe("enrolment of a device", () => {
     const stripped = await mesh.rekeyedBundle(51, "link");
     expect(await agent.adoptBundle(stripped)).to.equal(false);
     expect(agent.trust?.former?.generation).to.equal(1);
-    mesh.clock.milliseconds += 1_000 * HANDOVER_SECONDS;
+    mesh.clock.milliseconds += 1_000 * TRANSITION_SECONDS;
     expect(await agent.adoptBundle(stripped)).to.equal(true);
   });
 

@@ -15,7 +15,7 @@ import { decodeDeviceCertificate, deviceCertificateToSign } from "../../../src/c
 import { signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
 import type { TlsFiles } from "../../../src/device/agent.js";
 import { DeviceTls, type DeviceTlsEvent, type DeviceTlsOptions, peerDevice } from "../../../src/device/tls/tls.js";
-import { HANDOVER_SECONDS, KEY_TYPE } from "../../../src/base/statements/cose.js";
+import { TRANSITION_SECONDS, KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { type TestDevice, type TestDeviceOptions, expectFailure, makeDevice } from "../device-fixture.js";
 import { TestMesh } from "../mesh-fixture.js";
@@ -353,7 +353,7 @@ describe("mutual TLS of devices", () => {
         await agent.refreshBundle();
         await clock.step();
         expect(await say(socket, "still here")).to.equal("513: still here");
-        clock.now = mesh.clock.now = () => Date.now() + 1000 * HANDOVER_SECONDS;
+        clock.now = mesh.clock.now = () => Date.now() + 1000 * TRANSITION_SECONDS;
         await clock.step();
         expect(events).to.deep.equal([{ event: "peer-revoked", index, closed: true }]);
         await closed;

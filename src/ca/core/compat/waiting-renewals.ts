@@ -3,7 +3,7 @@
  * but delete their X.509 certificate with its names, and a scheduled renewal may never ask for one again. After any other
  * code they keep both and try again. So they are put off while the compact certificate has time left, and then served.
  */
-import { HANDOVER_SECONDS } from "../../../base/statements/cose.js";
+import { TRANSITION_SECONDS } from "../../../base/statements/cose.js";
 import type { GenerationTrust } from "../../../committee/core/succession.js";
 import type { CertificateFields } from "../certificate.js";
 
@@ -17,5 +17,5 @@ export function canWait(
   now: number,
 ): boolean {
   if (now >= expires - URGENT_PART * (expires - notBefore)) return false;
-  return former?.generation !== generation || now < former.since + (1 - URGENT_PART) * HANDOVER_SECONDS;
+  return former?.generation !== generation || now < former.since + (1 - URGENT_PART) * TRANSITION_SECONDS;
 }

@@ -1,6 +1,6 @@
 /**
  * The link certificate (docs/protocol/certificates.md, section 2.2): after a re-key, the new group key certifies the
- * previous one for the handover period. TLS software then applies the new key's CRL to certificates of the previous
+ * previous one for the transition period. TLS software then applies the new key's CRL to certificates of the previous
  * key, since OpenSSL accepts a CRL from any key in the chain that has the issuer's name.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -14,7 +14,7 @@ import {
   extension,
   keyIdentifier,
 } from "../../../base/encoding/x509/x509.js";
-import { HANDOVER_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
+import { TRANSITION_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
 import { TAG } from "../../../base/statements/tags.js";
 import type { FormerKeys } from "../../../committee/core/succession.js";
 
@@ -32,7 +32,7 @@ export function linkToSign(authority: Uint8Array, former: FormerKeys): Uint8Arra
       issuer: subject,
       subject,
       notBefore,
-      notAfter: Math.min(notAfter, former.since + HANDOVER_SECONDS - 1),
+      notAfter: Math.min(notAfter, former.since + TRANSITION_SECONDS - 1),
       key,
       issuerKeyType: KEY_TYPE.ed25519,
       extensions: [

@@ -120,7 +120,7 @@ export class FrostObjects {
       [FROST_KIND.authority]: ({ number }) => ({ message: this.#authority(number) }),
       [FROST_KIND.link]: () => {
         const message = this.#link();
-        if (message === undefined) throw unknown("this member is not in the handover period of a re-key");
+        if (message === undefined) throw unknown("this member is not in the transition period of a re-key");
         if (this.#isLinkUnsafe()) throw unknown("a revoked certificate of the previous group keys has not expired");
         return { message };
       },
@@ -408,7 +408,7 @@ export class FrostObjects {
     return neededAuthority(signingStatus.projection, generation).toSign;
   }
 
-  /** Returns the link's TBSCertificate during the handover period of a re-key. */
+  /** Returns the link's TBSCertificate during the transition period of a re-key. */
   #link(): Uint8Array | undefined {
     const { committee, signingStatus, clock } = this.#options;
     const { projection } = signingStatus;

@@ -5,7 +5,7 @@
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { blsPublicKey, signatureBytes } from "../../../ledger/points.js";
 import type { Projection } from "../../../ledger/projection.js";
-import { type FormerKeys, type Succession, isHandover, type GenerationTrust } from "../../core/succession.js";
+import { type FormerKeys, type Succession, isInTransition, type GenerationTrust } from "../../core/succession.js";
 
 /** Returns the successions, oldest first. */
 export function successionsOf({ successions }: Projection): Succession[] {
@@ -26,7 +26,7 @@ export function formerKeys(projection: Projection, generation: number, now: numb
   if (link === undefined || before === undefined) return undefined;
   const keys = { bls: blsPublicKey(before.blsKey), ed25519: fromHex0x(before.edKey) };
   const former = { generation: generation - 1, keys, since: Number(link.since) };
-  return isHandover(former, now) ? former : undefined;
+  return isInTransition(former, now) ? former : undefined;
 }
 
 /** The keys and domain with which a member verifies objects that its own mesh signed. */
@@ -36,7 +36,8 @@ export interface CommitteeTrust extends GenerationTrust {
 }
 
 /**
- * Returns the current committee's keys and, during the handover after a re-key, the previous generation's keys.
+ * Returns the current committee's keys and, during the transition period after a re-key, the previous generation's
+ * keys.
  * @param ledger the result of `SigningStatus.inOffice` wherever this member signs for a certificate's holder
  * @param now seconds since 1970
  */

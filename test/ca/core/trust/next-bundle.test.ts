@@ -2,7 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
-import { HANDOVER_SECONDS } from "../../../../src/base/statements/cose.js";
+import { TRANSITION_SECONDS } from "../../../../src/base/statements/cose.js";
 import { type TrustBundle, decodeBundle, encodeBundle } from "../../../../src/ca/core/bundle.js";
 import { type TrustPins, type TrustedBundle, nextBundle } from "../../../../src/ca/core/next-bundle.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
@@ -34,11 +34,11 @@ describe("the next trust bundle", () => {
     }
   });
 
-  it("keeps a handover until it is over", async () => {
+  it("keeps a transition period until it is over", async () => {
     await mesh.rekey();
     const [last, stripped] = [await mesh.bundle(), changed(await mesh.bundle(), { successions: undefined })];
     for (const now of [NOW, undefined]) expect(next(last, stripped, { now }).trust.former?.generation).to.equal(1);
-    expect(next(last, stripped, { now: NOW + HANDOVER_SECONDS }).isNew).to.equal(true);
+    expect(next(last, stripped, { now: NOW + TRANSITION_SECONDS }).isNew).to.equal(true);
   });
 
   it("keeps the root's certificate of the current keys, but follows a re-key without it", async () => {
@@ -58,7 +58,7 @@ describe("the next trust bundle", () => {
     expect(next(certified, last)).to.include({ bundle: certified, isNew: false });
   });
 
-  it("refuses a handover that begins more than a day after the new keys have signed their list", async () => {
+  it("refuses a transition period that begins more than a day after the new keys have signed their list", async () => {
     const last = await mesh.bundle();
     await mesh.rekey();
     const bundle = await mesh.bundle();
@@ -71,7 +71,7 @@ describe("the next trust bundle", () => {
     expect(codeOfCall(() => next(undefined, after(86_401, { committeeList: undefined })))).to.equal("wrong-mesh");
   });
 
-  it("follows later lists with the earlier of two handovers that the previous keys have signed", async () => {
+  it("follows later lists with the earlier of two transition periods that the previous keys have signed", async () => {
     await mesh.rekey({ isCertified: false });
     for (const since of [NOW + 3_600, NOW - 3_600]) {
       const forged = changed(await mesh.bundle(), { successions: [link(group(1), group(2), since)] });
@@ -151,7 +151,7 @@ describe("the next trust bundle", () => {
     expect(codeOfCall(() => next(last, offered, { revocationList: facts.revocationList }))).to.equal("wrong-mesh");
   });
 
-  it("ends a handover from the stolen keys when the owner confirms the recovery", async () => {
+  it("ends a transition period from the stolen keys when the owner confirms the recovery", async () => {
     const [last, recovered] = [await mesh.bundle(), await mesh.recover()];
     const linked = changed(await mesh.bundle(), { successions: [link(group(1), group(2))] });
     for (const before of [last, next(last, linked)]) {

@@ -5,7 +5,7 @@ import { expect } from "chai";
 import { hexlify } from "ethers";
 
 import { systemClock } from "../../../../src/base/runtime/clock.js";
-import { HANDOVER_SECONDS } from "../../../../src/base/statements/cose.js";
+import { TRANSITION_SECONDS } from "../../../../src/base/statements/cose.js";
 import { FrostObjects } from "../../../../src/ca/node/revocation/frost-objects.js";
 import { RevokedStore } from "../../../../src/ca/node/revocation/revoked-store.js";
 import { FROST_KIND } from "../../../../src/committee/core/member-messages.js";
@@ -60,9 +60,9 @@ describe("the link certificate", () => {
     committee.generation = 2;
   }
 
-  it("is signed during the handover period, but not after it or after a recovery", async () => {
+  it("is signed during the transition period, but not after it or after a recovery", async () => {
     expect(await askAt(NOW)).to.equal("done");
-    expect(await askAt(NOW + HANDOVER_SECONDS)).to.equal("statement-unknown");
+    expect(await askAt(NOW + TRANSITION_SECONDS)).to.equal("statement-unknown");
     projection.successions.clear();
     expect(await askAt(NOW)).to.equal("statement-unknown");
   });
