@@ -4,7 +4,7 @@
  * large to publish, or push out the entries of a registrar that has fewer.
  *
  * An entry is given as a place: one number that encodes a device's index and one of its possible serials (`placeOf` in
- * crl-reports.ts). Its rank is its priority among its registrar's entries, where 0 is the most important (`rankOf` in
+ * crl-reports.ts). Its drop order compares it with its registrar's other entries: 0 is dropped last (`dropOrderOf` in
  * ../node/revocation/listed-devices.ts).
  */
 
@@ -22,30 +22,32 @@ export interface FittedEntries {
 
 export class CrlRoom {
   readonly #room: number;
-  /** Entries by registrar and rank. */
+  /** Entries by registrar and drop order. */
   readonly #shares = new Map<string, number[][]>();
 
   constructor(room = CRL_ROOM) {
     this.#room = room;
   }
 
-  /** Returns whether further entries of this registrar and rank cannot change the result. */
-  isFull(registrar: string, rank: number): boolean {
-    return (this.#shares.get(registrar)?.[rank]?.length ?? 0) > this.#room;
+  /** Returns whether further entries of this registrar and drop order cannot change the result. */
+  isFull(registrar: string, dropOrder: number): boolean {
+    return (this.#shares.get(registrar)?.[dropOrder]?.length ?? 0) > this.#room;
   }
 
-  /** Adds an entry. If a registrar has too many, those with the largest `rank` are dropped, the last added first. */
-  add(registrar: string, rank: number, place: number): void {
-    let ranks = this.#shares.get(registrar);
-    if (ranks === undefined) this.#shares.set(registrar, (ranks = []));
-    const places = (ranks[rank] ??= []);
+  /**
+   * Adds an entry. If a registrar has too many, those with the largest `dropOrder` are dropped, the last added first.
+   */
+  add(registrar: string, dropOrder: number, place: number): void {
+    let byOrder = this.#shares.get(registrar);
+    if (byOrder === undefined) this.#shares.set(registrar, (byOrder = []));
+    const places = (byOrder[dropOrder] ??= []);
     // Keep one entry more than can fit, so that `fit` notices the overflow.
     if (places.length <= this.#room) places.push(place);
   }
 
   /** Selects the entries that fit. From the smallest registrar up, each gets at most an equal part of what is left. */
   fit(): FittedEntries {
-    const shares = [...this.#shares].map(([registrar, ranks]) => ({ registrar, own: ranks.flat() }));
+    const shares = [...this.#shares].map(([registrar, byOrder]) => ({ registrar, own: byOrder.flat() }));
     shares.sort((a, b) => a.own.length - b.own.length);
     const total = shares.reduce((sum, { own }) => sum + own.length, 0);
     const [places, crowded] = [new Float64Array(Math.min(total, this.#room)), [] as string[]];

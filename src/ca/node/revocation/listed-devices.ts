@@ -17,8 +17,8 @@ export const STATE = { revoked: 0, held: 1, released: 2 } as const;
 /** The evidence that a serial was used, strongest first: the records of more than f members, any record, or a gap. */
 const EVIDENCE = { confirmed: 0, recorded: 1, gap: 2 } as const;
 
-/** Returns the rank of an entry in a `CrlRoom`. */
-export const rankOf = ({ state }: HeadDevice, evidence: keyof typeof EVIDENCE): number =>
+/** Returns the drop order of an entry in a `CrlRoom`. */
+export const dropOrderOf = ({ state }: HeadDevice, evidence: keyof typeof EVIDENCE): number =>
   state + EVIDENCE[evidence] * (STATE.released + 1);
 
 /** A device that can have unexpired X.509 certificates. */

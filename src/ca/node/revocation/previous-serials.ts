@@ -15,7 +15,7 @@ import { GRACE_MILLISECONDS, type RecordSource } from "../../record/merging.js";
 import { MAXIMUM_NAMED } from "../../record/pages.js";
 import type { PreviousRecords } from "../issuing/handover.js";
 import { MEMBER_SERIALS } from "../issuing/issued-store.js";
-import { type HeadDevice, type ListedDevices, rankOf } from "./listed-devices.js";
+import { type HeadDevice, type ListedDevices, dropOrderOf } from "./listed-devices.js";
 import { type ReadAhead, positionsOf } from "./recorded-serials.js";
 import { countDoubtful, undenied } from "./selection.js";
 
@@ -167,7 +167,7 @@ export class PreviousSerials implements ReadAhead {
           [end, gaps, isSparse] = [page.end, limited(unionOf(gaps, own)), true];
         }
         for (const position of positionsOf(entries.get(index) ?? [], device, listed, this.#serialOf)) {
-          room.add(registrar, rankOf(device, "recorded"), placeOf(index, position));
+          room.add(registrar, dropOrderOf(device, "recorded"), placeOf(index, position));
         }
       }
     }

@@ -15,7 +15,7 @@ import { type Gap, overlapOf } from "../../record/gaps.js";
 import type { DeviceRange } from "../../record/pages.js";
 import type { IssuedStore } from "../issuing/issued-store.js";
 import type { Carried } from "./carried-serials.js";
-import { type HeadDevice, type ListedDevices, WORD_DEVICES, rankOf } from "./listed-devices.js";
+import { type HeadDevice, type ListedDevices, WORD_DEVICES, dropOrderOf } from "./listed-devices.js";
 
 /**
  * Up to this many listed devices of a word are read one by one. If 1 % of a fleet is revoked, nearly every word has one,
@@ -59,7 +59,7 @@ export async function recordedSerials(
     const entriesOf = wordReader(issued, whole, devices.length);
     for (const device of devices) {
       const { index, registrar } = device;
-      const [sure, doubtful] = [rankOf(device, "recorded"), rankOf(device, "gap")];
+      const [sure, doubtful] = [dropOrderOf(device, "recorded"), dropOrderOf(device, "gap")];
       if (room.isFull(registrar, sure)) continue;
       await pace.step();
       const used = positionsOf(entriesOf(index), device, listed, serialOf);

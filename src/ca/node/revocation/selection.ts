@@ -2,7 +2,7 @@
 import type { Quorum } from "../../../base/statements/quorum.js";
 import { type Places, type Reported, placeOf, reportedBy } from "../../core/crl-reports.js";
 import { CRL_ROOM, CrlRoom, type FittedEntries } from "../../core/crl-room.js";
-import { type ListedDevices, rankOf } from "./listed-devices.js";
+import { type ListedDevices, dropOrderOf } from "./listed-devices.js";
 
 /** Number of unnecessary entries (150 kB) that a member accepts, rather than wait for a report or refuse a list. */
 export const TOLERATED_ENTRIES = 4_096;
@@ -36,7 +36,7 @@ export async function selectSerials(
       for (const position of device.positions ?? []) {
         const place = placeOf(device.index, position);
         const evidence = confirmed.has(place) ? "confirmed" : recorded.has(place) ? "recorded" : "gap";
-        room.add(device.registrar, rankOf(device, evidence), place);
+        room.add(device.registrar, dropOrderOf(device, evidence), place);
       }
     }
   }
