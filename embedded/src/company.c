@@ -4,7 +4,7 @@
  */
 #include "verify.h"
 
-enum { PATH_LIMIT = 6, LINK_LIMIT = 4, RANK_BITS = 40 };
+enum { PATH_LIMIT = 6, LINK_LIMIT = 4, PRECEDENCE_BITS = 40 };
 
 typedef struct {
   sk_bytes body, signature, mesh_id;
@@ -66,7 +66,7 @@ static uint64_t count_replacements(const sk_roots *roots) {
   return count;
 }
 
-sk_status sk_company_verify(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t *rank) {
+sk_status sk_company_verify(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t *precedence) {
   company_chain chain;
   sk_x509 root;
   SK_TRY(decode(port, encoded, &chain));
@@ -80,7 +80,8 @@ sk_status sk_company_verify(const sk_port *port, const sk_trust *trust, sk_bytes
   port->sha256(message, SK_COUNT(message), digest);
   if (!port->verify_p256(root.point, digest, chain.signature.data)) return SK_BAD_SIGNATURE;
   if (!sk_equal(chain.mesh_id, trust->place.mesh_id)) return SK_WRONG_MESH;
-  *rank = count_replacements(&trust->roots) << RANK_BITS | sk_min(chain.sequence, (UINT64_C(1) << RANK_BITS) - 1);
+  *precedence = count_replacements(&trust->roots) << PRECEDENCE_BITS |
+                sk_min(chain.sequence, (UINT64_C(1) << PRECEDENCE_BITS) - 1);
   return SK_OK;
 }
 
@@ -91,12 +92,12 @@ static bool names_issuer(const sk_x509 *certificate, const sk_x509 *issuer) {
                   sk_from(sk_x509_extension(issuer, OID_SUBJECT_KEY_ID).value, 2));
 }
 
-void sk_company_extend(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t rank, uint64_t now,
+void sk_company_extend(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t precedence, uint64_t now,
                        sk_identity *identity) {
   company_chain chain;
   sk_x509 cross, link;
   /* A version of the previous root key serves during the overlap. Some TLS software fails on an expired certificate. */
-  const uint64_t signer = (rank >> RANK_BITS) + (now < trust->roots.overlap_until);
+  const uint64_t signer = (precedence >> PRECEDENCE_BITS) + (now < trust->roots.overlap_until);
   if (signer < count_replacements(&trust->roots) || decode(port, encoded, &chain) != SK_OK) return;
   if (now > chain.path_ends || sk_x509_decode(port, identity->chain[1], &cross) != SK_OK) return;
   for (size_t i = 0; i < chain.link_count; i++) {

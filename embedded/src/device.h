@@ -32,7 +32,7 @@ typedef struct {
   uint64_t has_fixed_end;   /* the last renewal has not moved the certificate's end */
   uint64_t leaf_cross_mark; /* sk_mark of `cross` when the leaf arrived */
   uint64_t cross_offset;    /* in the bundle, if that contains `cross`, which is then not stored twice */
-  uint64_t company_rank;
+  uint64_t company_precedence;
   uint64_t standing;
   uint64_t saved_at; /* the time of the last write, as far as it was known */
 

@@ -55,7 +55,7 @@ static void add_chain(const sk_device *device, uint64_t now, sk_identity *identi
   identity->chain[identity->chain_count++] = state->leaf;
   identity->chain[identity->chain_count++] = cross;
   if (SK_WITH_COMPANY)
-    sk_company_extend(device->port, &device->trust, state->company, state->company_rank, now, identity);
+    sk_company_extend(device->port, &device->trust, state->company, state->company_precedence, now, identity);
 }
 
 static void add_anchors(const sk_device *device, uint64_t now, sk_identity *identity) {

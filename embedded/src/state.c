@@ -21,7 +21,7 @@ static const uint16_t numbers[] = {
     FIELD(period),
     FIELD(k),
     FIELD(lacks_leaf),
-    FIELD(company_rank),
+    FIELD(company_precedence),
     FIELD(leaf_cross_mark),
     FIELD(standing),
     FIELD(saved_at),

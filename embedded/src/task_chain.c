@@ -64,14 +64,14 @@ const sk_task sk_link_task = {
 /* ---- The company chain, which is fetched only after a header has announced a later version ---- */
 
 static uint64_t company_due(const sk_device *device) {
-  return device->session.company_hint > device->state.company_rank ? 0 : SK_NEVER;
+  return device->session.company_hint > device->state.company_precedence ? 0 : SK_NEVER;
 }
 
 static sk_status company_take(sk_device *device, sk_bytes body) {
   sk_state next = device->state;
-  SK_TRY(sk_company_verify(device->port, &device->trust, body, &next.company_rank));
+  SK_TRY(sk_company_verify(device->port, &device->trust, body, &next.company_precedence));
   next.company = body;
-  return next.company_rank > device->state.company_rank ? sk_commit(device, &next) : SK_OK;
+  return next.company_precedence > device->state.company_precedence ? sk_commit(device, &next) : SK_OK;
 }
 
 static void company_give_up(sk_device *device) { device->session.company_hint = 0; }

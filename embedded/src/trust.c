@@ -67,19 +67,21 @@ static sk_status check_succession(const sk_port *port, const sk_trust *found, co
   return has_keys && sk_bundle_succeeds(found, trusted->generation) ? SK_OK : SK_WRONG_MESH;
 }
 
-static uint64_t tick_rank(const sk_trust *trust) { return trust->committee.size == 0 ? 0 : trust->committee.tick + 1; }
+static uint64_t tick_precedence(const sk_trust *trust) {
+  return trust->committee.size == 0 ? 0 : trust->committee.tick + 1;
+}
 
 static bool is_newer(const sk_trust *found, const sk_trust *last) {
-  const uint64_t ranks[][2] = {
+  const uint64_t precedences[][2] = {
       {found->group.generation, last->group.generation},
       {found->roots.generation, last->roots.generation},
       {found->roots.sequence, last->roots.sequence},
-      {tick_rank(found), tick_rank(last)},
+      {tick_precedence(found), tick_precedence(last)},
       {found->certified, last->certified},
       {found->roots.body.size > 0 ? found->not_after : 0, last->roots.body.size > 0 ? last->not_after : 0},
   };
-  for (size_t i = 0; i < SK_COUNT(ranks); i++) {
-    if (ranks[i][0] != ranks[i][1]) return ranks[i][0] > ranks[i][1];
+  for (size_t i = 0; i < SK_COUNT(precedences); i++) {
+    if (precedences[i][0] != precedences[i][1]) return precedences[i][0] > precedences[i][1];
   }
   return false;
 }
@@ -114,7 +116,7 @@ static bool lacks_something(const sk_trust *found, const sk_trust *last, uint64_
   }
   const uint64_t generation = last->group.generation;
   if (found->group.generation != generation) return false;
-  return tick_rank(found) < tick_rank(last) ||
+  return tick_precedence(found) < tick_precedence(last) ||
          (now < last->group.transition_ends && found->group.transition_ends == 0) ||
          (last->certified == generation && found->certified != generation);
 }

@@ -394,10 +394,10 @@ sk_status sk_link_verify(const sk_port *port, const sk_trust *trust, sk_bytes au
 
 /* ---- company.c ---- */
 
-/* Verifies a company chain under the root in force, and returns its rank as in the header swarmkeep-company. */
-sk_status sk_company_verify(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t *rank);
+/* Verifies a company chain under the root in force, and returns its precedence as in the header swarmkeep-company. */
+sk_status sk_company_verify(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t *precedence);
 /* Appends the certificates of a verified company chain that follow a cross-certificate at this time. */
-void sk_company_extend(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t rank, uint64_t now,
+void sk_company_extend(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t precedence, uint64_t now,
                        sk_identity *identity);
 
 #endif

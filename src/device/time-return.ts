@@ -1,6 +1,6 @@
 /**
  * Follows a mesh that was restored after its time had jumped ahead (docs/protocol/agent.md, section 1). What the device
- * stored during the jump would otherwise outrank all that the mesh signs, until that date comes.
+ * stored during the jump would otherwise take precedence over all that the mesh signs, until that date comes.
  *
  * Nothing is dropped unless t members have just signed the earlier time, which takes the group keys.
  */

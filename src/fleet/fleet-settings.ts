@@ -17,10 +17,10 @@ import {
   encodeSettingsRecord,
   encodeSettingsRequest,
   settingsDigest,
-  settingsRank,
+  settingsPrecedence,
 } from "../ca/core/fleet-settings.js";
 import { CA_PATH } from "../ca/core/paths.js";
-import { outranks } from "../ca/core/replication.js";
+import { takesPrecedence } from "../ca/core/replication.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { readMeshState } from "../committee/client/mesh-state.js";
 import { decodePartialAnswer } from "../committee/core/api.js";
@@ -83,7 +83,10 @@ export async function readFleetSettings(
     signerOf(digestOf(record), record.registrarSignature) === fleet.registrar ||
     answers.filter((other) => other && equalBytes(digestOf(other), digestOf(record))).length > quorum.f;
   const newest = answers.reduce(
-    (best, one) => (one && isBelieved(one) && (!best || outranks(settingsRank(one), settingsRank(best))) ? one : best),
+    (best, one) =>
+      one && isBelieved(one) && (!best || takesPrecedence(settingsPrecedence(one), settingsPrecedence(best)))
+        ? one
+        : best,
     null,
   );
   const none = encodeFleetSettings(DEFAULT_SETTINGS);

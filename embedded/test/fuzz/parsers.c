@@ -63,10 +63,10 @@ static bool next_bundle(sk_bytes input) {
 }
 
 static bool company(sk_bytes input) {
-  uint64_t rank;
-  if (sk_company_verify(port, trust, input, &rank) != SK_OK) return false;
+  uint64_t precedence;
+  if (sk_company_verify(port, trust, input, &precedence) != SK_OK) return false;
   sk_identity identity = {.chain = {SK_NONE, trust->last_cross}, .chain_count = 2};
-  sk_company_extend(port, trust, input, rank, FUZZ_NOW, &identity);
+  sk_company_extend(port, trust, input, precedence, FUZZ_NOW, &identity);
   FUZZ_CHECK(identity.chain_count <= SK_CHAIN_LIMIT);
   return true;
 }

@@ -17,7 +17,7 @@ import {
   encodeProfile,
   isSameProfile,
 } from "./profiles/profile.js";
-import type { Rank } from "./replication.js";
+import type { Precedence } from "./replication.js";
 
 export interface FleetSettings {
   readonly profile: CertificateProfile;
@@ -96,7 +96,7 @@ export function settingsDigest(separator: Uint8Array, issuedSettings: IssuedSett
 }
 
 /** Orders a fleet's records. The content orders two of the same second, so that all members keep the same one. */
-export function settingsRank({ issued, settings }: Pick<IssuedSettings, "issued" | "settings">): Rank {
+export function settingsPrecedence({ issued, settings }: Pick<IssuedSettings, "issued" | "settings">): Precedence {
   return [
     issued,
     keccak_256(settings)

@@ -2,7 +2,7 @@
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, boolean, bytes, list, nullable, text, tuple, uint } from "../../base/encoding/reader.js";
 
-/** Length in bytes of a record's id, and of a digest over ids and ranks. */
+/** Length in bytes of a record's id, and of a digest over ids and precedences. */
 export const ID_LENGTH = 16;
 /** Records are compared in groups, by the first byte of their ids. */
 export const GROUP_COUNT = 256;
@@ -18,11 +18,12 @@ export const REPLICATION_LIMITS = {
 } as const;
 
 /**
- * Of two records with the same key, the one with the higher rank wins. The second number decides a tie in the first.
+ * Of two records with the same key, the one with the higher precedence wins. The second number decides a tie in the
+ * first.
  */
-export type Rank = readonly [number, number];
+export type Precedence = readonly [number, number];
 
-export function outranks(a: Rank, b: Rank): boolean {
+export function takesPrecedence(a: Precedence, b: Precedence): boolean {
   return a[0] === b[0] ? a[1] > b[1] : a[0] > b[0];
 }
 
@@ -46,7 +47,7 @@ export interface ListingRequest {
 
 export interface ListingEntry {
   readonly id: Uint8Array;
-  readonly rank: Rank;
+  readonly precedence: Precedence;
 }
 
 /** The position before all records of any validator. */
@@ -115,15 +116,16 @@ export function decodeListingRequest(encoded: Uint8Array): ListingRequest {
 
 const readEntries = list(tuple({ id: readId, first: uint(), second: uint() }), 0, REPLICATION_LIMITS.entriesPerPage);
 const readListing: Reader<readonly ListingEntry[]> = (value, field) =>
-  readEntries(value, field).map(({ id, first, second }) => ({ id, rank: [first, second] }));
-const listingValue = (entries: readonly ListingEntry[]): CborValue => entries.map(({ id, rank }) => [id, ...rank]);
+  readEntries(value, field).map(({ id, first, second }) => ({ id, precedence: [first, second] }));
+const listingValue = (entries: readonly ListingEntry[]): CborValue =>
+  entries.map(({ id, precedence }) => [id, ...precedence]);
 
 export function encodeRecordListing(entries: readonly ListingEntry[]): Uint8Array {
   return encodeCbor(listingValue(entries));
 }
 
 /**
- * Decodes one page of record ids with their ranks.
+ * Decodes one page of record ids with their precedences.
  * @throws Refusal `malformed`
  */
 export function decodeRecordListing(encoded: Uint8Array): readonly ListingEntry[] {

@@ -3,7 +3,7 @@
  * (docs/protocol/root.md, section 3).
  */
 import type { CalledRoute } from "../../committee/node/published.js";
-import { rankOfVersion } from "../core/roots/document-kinds.js";
+import { precedenceOfVersion } from "../core/roots/document-kinds.js";
 import { COMPANY_HEADER, CROSS_HEADER, ROOTS_HEADER, crossMark } from "../core/roots/root-history.js";
 import type { RootStore } from "./issuing/root-store.js";
 
@@ -14,7 +14,7 @@ export function rootHeaders({ signed, repeatedCross, company }: Roots): Record<s
   return {
     ...(signed && { [ROOTS_HEADER]: String(signed.sequence) }),
     ...(repeatedCross && { [CROSS_HEADER]: crossMark(repeatedCross) }),
-    ...(chain && { [COMPANY_HEADER]: String(rankOfVersion(chain, chain.sequence)) }),
+    ...(chain && { [COMPANY_HEADER]: String(precedenceOfVersion(chain, chain.sequence)) }),
   };
 }
 

@@ -39,7 +39,7 @@ async function readerOf(store: DeviceStore) {
   const kind = companyChainKind(trust, nativeSignatures);
   return {
     kind,
-    rankOf: (chain: CompanyChain | undefined): number => (chain === undefined ? 0 : orderOf(kind, chain)),
+    precedenceOf: (chain: CompanyChain | undefined): number => (chain === undefined ? 0 : orderOf(kind, chain)),
     /** A version of the previous root key serves during the overlap. A stolen key has none. */
     above(chain: CompanyChain, issuer: Uint8Array, now: number): Uint8Array[] {
       const { root, rootHistory } = decodeBundle(bundle);
@@ -103,14 +103,15 @@ export async function fetchCompanyChain(
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
   const stored = await storedChain(store);
-  if (!mesh.rootNews.takeCompany(stored?.reader.rankOf(stored.chain) ?? 0, seconds(clock))) return stored !== undefined;
-  const { kind, rankOf } = await readerOf(store);
+  if (!mesh.rootNews.takeCompany(stored?.reader.precedenceOf(stored.chain) ?? 0, seconds(clock)))
+    return stored !== undefined;
+  const { kind, precedenceOf } = await readerOf(store);
   let newest = stored?.chain;
   const take = (body: Uint8Array): void => {
     const chain = kind.verify(body);
     if (kind.isReplaced(chain)) throw new Refusal("root-old", "the company chain is signed by a replaced root key");
     expectLoadable(chain);
-    if (rankOf(chain) > rankOf(newest)) newest = chain;
+    if (precedenceOf(chain) > precedenceOf(newest)) newest = chain;
   };
   try {
     const fetching = { maximumAnswerBytes: kind.maximumLength, spare: 0 };

@@ -31,7 +31,7 @@ export function datesOf(path: string, body: Uint8Array): Dates {
  * can sign a list of any tick.
  * @throws Refusal `malformed`
  */
-export function rankOf(path: string, body: Uint8Array): readonly [number, number] {
+export function precedenceOf(path: string, body: Uint8Array): readonly [number, number] {
   if (path !== CA_PATH.bundle) return [datesOf(path, body).issued, 0];
   const { committeeList } = decodeBundle(body);
   if (committeeList === undefined) return [0, 0];

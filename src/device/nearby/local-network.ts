@@ -3,7 +3,7 @@ import { type ClientOptions, createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { checkInterfaces } from "../../base/net/mdns/links.js";
 import { systemClock } from "../../base/runtime/clock.js";
-import { isHandedOver, rankOf } from "./dates.js";
+import { isHandedOver, precedenceOf } from "./dates.js";
 import { Lookups, lookUp } from "./lookups.js";
 import type { FetchLimits, Nearby } from "./nearby.js";
 import { routedTransport } from "./routes.js";
@@ -79,7 +79,7 @@ async function offerNewest(
   const stop = new AbortController();
   const abort = (): void => stop.abort(signal?.reason);
   signal?.addEventListener("abort", abort, { once: true });
-  const arrived: { readonly body: Uint8Array; readonly rank: readonly [number, number] }[] = [];
+  const arrived: { readonly body: Uint8Array; readonly precedence: readonly [number, number] }[] = [];
   const seen: Uint8Array[] = [];
   const path = request.path === CA_PATH.bundle ? WHOLE_BUNDLE : request.path;
   const pending = new Set<Promise<unknown>>();
@@ -91,7 +91,7 @@ async function offerNewest(
         // Most servers have the same bytes, which are verified once.
         if (seen.some((other) => Buffer.compare(other, body) === 0)) return;
         seen.push(body);
-        arrived.push({ body, rank: rankOf(request.path, body) });
+        arrived.push({ body, precedence: precedenceOf(request.path, body) });
       })
       .catch((error: unknown) => reasons.push(error))
       .finally(() => {
@@ -103,7 +103,9 @@ async function offerNewest(
   try {
     await Promise.race([Promise.all(pending), systemClock.sleep(collectingMilliseconds, stop.signal)]);
     while (arrived.length + pending.size > 0) {
-      const newest = arrived.sort((a, b) => a.rank[0] - b.rank[0] || a.rank[1] - b.rank[1]).pop();
+      const newest = arrived
+        .sort((a, b) => a.precedence[0] - b.precedence[0] || a.precedence[1] - b.precedence[1])
+        .pop();
       try {
         if (newest === undefined) await Promise.race(pending);
         else if (await accept(newest.body)) return true;

@@ -90,7 +90,7 @@ export class CodeStore {
       name: "codes",
       decode: (encoded) => this.#decode(encoded),
       keyOf: ({ key }) => key,
-      rankOf: ({ expiry }) => [expiry, 0],
+      precedenceOf: ({ expiry }) => [expiry, 0],
       check: (list, tolerance) => this.#check(list, tolerance),
       isInForce: ({ isOfRegistrar }) => isOfRegistrar(projection),
       isRowInForce: (row) => this.#index.listAt(row).isOfRegistrar(projection),

@@ -47,7 +47,7 @@ export class CodeUses {
       decode: decodeCodeUse,
       keyOf,
       // Term and time are not authenticated. The earliest use wins, so a forged record cannot extend a code's validity.
-      rankOf: ({ term, time }) => [lowestFirst(term), lowestFirst(time)],
+      precedenceOf: ({ term, time }) => [lowestFirst(term), lowestFirst(time)],
       check(use) {
         if (codes.expiryOf(use) === 0) throw malformed("codeUse", `names no code of device ${use.index}`);
       },

@@ -40,7 +40,7 @@ export class FirstBootBatches {
       name: "first-boot-batches",
       decode: decodeFirstBootProof,
       keyOf: ({ base }) => String(base),
-      rankOf: () => [0, 0],
+      precedenceOf: () => [0, 0],
       check: (proof) => this.#check(proof),
       // A restored ledger can give the same indexes to another batch.
       isInForce: (proof) => this.#isValid(proof),

@@ -55,7 +55,7 @@ export class SignedUses {
       name: "signed-uses",
       decode,
       keyOf: ({ index, characters, extreme }) => `${keyOfCode({ index, codeHash: hashOfCode(characters) })}-${extreme}`,
-      rankOf({ extreme, identity }) {
+      precedenceOf({ extreme, identity }) {
         const hash = Buffer.from(identity);
         const [first, second] = [hash.readUIntBE(0, 6), hash.readUIntBE(6, 6)];
         return extreme === EXTREME.highest ? [first, second] : [lowestFirst(first), lowestFirst(second)];

@@ -38,7 +38,7 @@ export class TightenedFleets {
       name: "tightened-fleets",
       decode: decodeTightening,
       keyOf: ({ fleetId }) => String(fleetId),
-      rankOf: () => [0, 0],
+      precedenceOf: () => [0, 0],
       check: (record) => this.#check(record),
       isInForce: (record) => isFleetOnLedger(options.signingStatus.projection, record),
     };

@@ -42,7 +42,7 @@ export function chainKind(trust: ChainTrust, signatures: DeviceSignatures): Docu
     underFirstKey,
     withoutOverlap,
     numberOf: ({ sequence }) => sequence,
-    // Anyone can remove the envelope, so a chain with its overlap outranks the same chain without.
+    // Anyone can remove the envelope, so a chain with its overlap takes precedence over the same chain without.
     timeOf: ({ rootCrl, overlap }) => rootCrl.thisUpdate + Number(overlap !== undefined),
     endsAt: ({ root, rootCrl }) => Math.min(root.notAfter, rootCrl.nextUpdate),
     beginsAt: ({ rootCrl, issuers }) =>

@@ -66,7 +66,7 @@ export class FleetIssuers {
       decode: (encoded) => ({ choice: decodeFleetIssuer(encoded) }),
       keyOf: ({ choice }) => String(choice.fleetId),
       // The content orders two choices of the same second, so that all members keep the same one.
-      rankOf: ({ choice }) => [choice.issued, 2 * Number(choice.issuer === "p256") + Number(choice.uriName)],
+      precedenceOf: ({ choice }) => [choice.issued, 2 * Number(choice.issuer === "p256") + Number(choice.uriName)],
       check: ({ choice }, tolerance) => this.#check(choice, tolerance),
       isInForce,
       // Choices signed by a former registrar are dropped, or they would count against the limits for ever.

@@ -114,7 +114,10 @@ export async function followCompanyChain(work: CompanyWork): Promise<CompanyChan
   return publish(work, last, async () => content);
 }
 
-/** Publishes a version without certificates, which outranks all earlier ones. @throws SwarmkeepError `no-company-chain` */
+/**
+ * Publishes a version without certificates, which takes precedence over all earlier ones.
+ * @throws SwarmkeepError `no-company-chain`
+ */
 export async function removeCompanyChain(work: CompanyWork): Promise<CompanyChange> {
   const publisher = publisherOf(work);
   const last = await publisher.newest();

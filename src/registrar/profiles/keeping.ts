@@ -163,7 +163,7 @@ export async function signProfile(
 }
 
 async function note({ folder }: RegistrarSession, fleet: Fleet, state: SettingsState): Promise<SettingsState> {
-  // Honest members store no record from further ahead, and such a note would outrank all later records.
+  // Honest members store no record from further ahead, and such a note would take precedence over all later records.
   const issued = Math.min(state.issued ?? 0, seconds(systemClock) + 2 * CLOCK_SKEW_SECONDS);
   const { profile } = state.settings;
   await noteProfile(folder, Number(fleet.fleetId), { profile, issued, manifestRoot: firstRootOf(fleet) });

@@ -21,10 +21,10 @@ export const replicationTargets: readonly FuzzTarget[] = [
     digests: filled(4_096),
     after: id,
   }),
-  target(messages.decodeRecordListing, messages.encodeRecordListing, [{ id, rank: [1, 2 ** 53 - 1] }]),
+  target(messages.decodeRecordListing, messages.encodeRecordListing, [{ id, precedence: [1, 2 ** 53 - 1] }]),
   target(messages.decodeChangesRequest, messages.encodeChangesRequest, { kind: "codes", after: id }),
   target(messages.decodeRecordChanges, messages.encodeRecordChanges, {
-    entries: [{ id, rank: [1, 2 ** 53 - 1] }],
+    entries: [{ id, precedence: [1, 2 ** 53 - 1] }],
     position: id,
     isLast: true,
     isWhole: false,

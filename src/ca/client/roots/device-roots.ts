@@ -29,7 +29,7 @@ export class RootNews {
   /** The reported marks of the cross-certificate, likewise. */
   readonly #marks = new Map<number, string>();
   #hasMark = false;
-  /** The highest rank of a company chain that was reported since the last request for one, likewise. */
+  /** The highest precedence of a company chain that was reported since the last request for one, likewise. */
   #company = 0;
   #askedForCompany = { at: -Infinity, with: 0 };
 
@@ -48,7 +48,7 @@ export class RootNews {
     this.#hasMark = true;
   }
 
-  /** Returns whether the company chain is to be fetched now. @param own the rank of the stored one; 0 for none */
+  /** Returns whether the company chain is to be fetched now. @param own the precedence of the stored one; 0 for none */
   takeCompany(own: number, now: number): boolean {
     const asked = this.#askedForCompany;
     if (this.#company <= own || (asked.with === own && Math.abs(now - asked.at) < QUIET_SECONDS)) return false;

@@ -4,7 +4,7 @@
  */
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../../base/encoding/reader.js";
-import { type DocumentKind, rankOfVersion } from "../roots/document-kinds.js";
+import { type DocumentKind, precedenceOfVersion } from "../roots/document-kinds.js";
 import { type CompanyChain, MAXIMUM_COMPANY_CHAIN_LENGTH, companyEnd } from "./company-chain.js";
 
 export const KEPT_VERSIONS = 32;
@@ -36,7 +36,7 @@ const FIELD = "replacedChain";
 const readRecord = tuple({ chain: bytes(1, MAXIMUM_COMPANY_CHAIN_LENGTH), until: uint() });
 const readRecords = list(bytes(1, RECORD_LENGTH), 0, KEPT_VERSIONS);
 
-export const rankOfChain = (chain: CompanyChain): number => rankOfVersion(chain, chain.sequence);
+export const precedenceOfChain = (chain: CompanyChain): number => precedenceOfVersion(chain, chain.sequence);
 export const encodeReplacedChain = ({ chain, until }: ReplacedChain): Uint8Array => encodeCbor([chain.encoded, until]);
 
 /** @throws Refusal */
@@ -58,10 +58,12 @@ export function verifyReplacedChains(encoded: Uint8Array, kind: DocumentKind<Com
 export function companyHistory(newest: CompanyChain | undefined, replaced: readonly ReplacedChain[]): ServedHistory {
   if (newest === undefined) return { served: [], unknownUntil: 0 };
   const served = [{ until: Infinity, notAfter: companyEnd(newest) }];
-  const ordered = replaced.toSorted((a, b) => rankOfChain(b.chain) - rankOfChain(a.chain) || a.until - b.until);
+  const ordered = replaced.toSorted(
+    (a, b) => precedenceOfChain(b.chain) - precedenceOfChain(a.chain) || a.until - b.until,
+  );
   let [next, since, unknownUntil] = [newest, newest.time, 0];
   for (const { chain, until } of ordered) {
-    if (rankOfChain(chain) >= rankOfChain(next)) continue;
+    if (precedenceOfChain(chain) >= precedenceOfChain(next)) continue;
     if (chain.sequence < next.sequence - 1) unknownUntil ||= since;
     // The successor's signed time limits what a dishonest validator can claim.
     served.push({ until: Math.min(Math.max(until, since), since + PUBLICATION_SECONDS), notAfter: companyEnd(chain) });

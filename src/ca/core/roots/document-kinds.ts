@@ -55,7 +55,8 @@ export interface DocumentKind<T extends Signed> {
 /** The number of the root key that signed each verified document. */
 const signers = new WeakMap<Signed, number>();
 /**
- * Sequence numbers are capped for ranking, so that a document signed with a stolen key cannot outrank the next key's.
+ * Sequence numbers are capped in the precedence, so that a document signed with a stolen key cannot take precedence
+ * over the next key's.
  */
 const MAXIMUM_DOCUMENT_NUMBER = 2 ** 40 - 1;
 
@@ -63,11 +64,11 @@ export const signerOf = (document: Signed): number => signers.get(document) ?? 0
 
 /** Returns a number that is higher for a later root key, and then for a later document. */
 export function orderOf<T extends Signed>(kind: DocumentKind<T>, document: T): number {
-  return rankOfVersion(document, kind.numberOf(document));
+  return precedenceOfVersion(document, kind.numberOf(document));
 }
 
 /** Same as `orderOf`, for a document whose sequence number is known. */
-export function rankOfVersion(document: Signed, number: number): number {
+export function precedenceOfVersion(document: Signed, number: number): number {
   return signerOf(document) * (MAXIMUM_DOCUMENT_NUMBER + 1) + Math.min(number, MAXIMUM_DOCUMENT_NUMBER);
 }
 

@@ -25,7 +25,7 @@ export const MAXIMUM_HISTORY_LENGTH = 65_536;
 export const ROOTS_HEADER = "swarmkeep-roots";
 /** Names the cross-certificate in service by `crossMark`, once the root has certified the same keys again. */
 export const CROSS_HEADER = "swarmkeep-cross";
-/** The header with the rank (`orderOf`) of a validator's company chain. */
+/** The header with the precedence (`orderOf`) of a validator's company chain. */
 export const COMPANY_HEADER = "swarmkeep-company";
 
 /** Returns the end of a certificate's signature in hex. */

@@ -49,7 +49,7 @@ export class RootStore {
         decode: (encoded) => decodeRootHistory(encoded, mesh.rootCertificate),
         check: (history) => this.#check(history),
         keyOf: () => ONLY_KEY,
-        rankOf: ({ generation, sequence }) => [generation, sequence],
+        precedenceOf: ({ generation, sequence }) => [generation, sequence],
       },
       singleFile(path),
     );

@@ -188,7 +188,7 @@ function recordKindOf<Rule extends Signed>(
     },
     keyOf: ({ rule }) => String(kind.keyOf(rule)),
     // The digest orders two rules of the same second, so that all members keep the same one.
-    rankOf: ({ rule, digest }) => [rule.issued, Buffer.from(digest).readUIntBE(0, 6)],
+    precedenceOf: ({ rule, digest }) => [rule.issued, Buffer.from(digest).readUIntBE(0, 6)],
     check({ rule, digest }, tolerance) {
       // Older versions stored other encodings of a signature, so normalise it before verifying. This is harmless, since
       // the encoding does not affect which version of a rule wins.

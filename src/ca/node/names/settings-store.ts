@@ -21,7 +21,7 @@ import {
   decodeSettingsRecord,
   decodeSettingsRequest,
   settingsDigest,
-  settingsRank,
+  settingsPrecedence,
 } from "../../core/fleet-settings.js";
 import { CA_PATH } from "../../core/paths.js";
 import type { IssuingOptions } from "../issuing/issuing.js";
@@ -67,7 +67,7 @@ export class SettingsStore {
         return { ...record, decoded: ifValid(() => decodeFleetSettings(record.settings)) };
       },
       keyOf: ({ fleetId }) => String(fleetId),
-      rankOf: settingsRank,
+      precedenceOf: settingsPrecedence,
       check: (record, tolerance) => this.#check(record, tolerance),
       admit: (record) => this.#admit(record),
       isInForce: (record) => isFleetOnLedger(options.signingStatus.projection, record),

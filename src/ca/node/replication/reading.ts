@@ -199,7 +199,7 @@ async function fetchWanted(ask: Ask, intake: Intake, page: readonly ListingEntry
   // A new validator syncs with all members at once. Random starting points spread the downloads across them.
   const start = page.length > REPLICATION_LIMITS.idsPerFetch ? randomInt(page.length) : 0;
   const wanted: ListingEntry[] = [];
-  const isWanted = ({ id, rank }: ListingEntry): boolean => store.wants(bytesToHex(id), rank);
+  const isWanted = ({ id, precedence }: ListingEntry): boolean => store.wants(bytesToHex(id), precedence);
   let hasAll = true;
   async function fetch(): Promise<void> {
     const request = encodeFetchRequest({ kind: store.kind.name, ids: wanted.map(({ id }) => id) });

@@ -73,7 +73,9 @@ export class RecordStore<T> extends ReplicatedStore<T> {
   *listGroup(number: number, after: string, now: number): Iterable<ListingEntry | undefined> {
     for (const { id } of this.#sorted(number).entries.filter((entry) => entry.id > after)) {
       const found = this.findId(id);
-      yield found && !this.kind.hasEnded?.(found.record, now) ? { id: hexToBytes(id), rank: found.rank } : undefined;
+      yield found && !this.kind.hasEnded?.(found.record, now)
+        ? { id: hexToBytes(id), precedence: found.precedence }
+        : undefined;
     }
   }
 
@@ -119,13 +121,13 @@ export class RecordStore<T> extends ReplicatedStore<T> {
     return this.#groups[number] as Group<T>;
   }
 
-  /** Returns the records of a group in the order of their ids, and a digest of the ids and ranks. */
+  /** Returns the records of a group in the order of their ids, and a digest of the ids and precedences. */
   #sorted(number: number): NonNullable<Group<T>["sorted"]> {
     const group = this.#group(number);
     if (group.byId.size === 0) return EMPTY_GROUP;
     if (group.sorted !== undefined) return group.sorted;
     const entries = [...group.byId.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
-    const digest = shortHash(entries.map(({ id, rank }) => `${id} ${rank[0]} ${rank[1]}\n`).join(""));
+    const digest = shortHash(entries.map(({ id, precedence }) => `${id} ${precedence[0]} ${precedence[1]}\n`).join(""));
     return (group.sorted = { entries, digest });
   }
 

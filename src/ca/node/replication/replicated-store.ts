@@ -11,7 +11,7 @@ import { Pace } from "../../../base/runtime/pace.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
-import { ID_LENGTH, type ListingEntry, type Rank, outranks } from "../../core/replication.js";
+import { ID_LENGTH, type ListingEntry, type Precedence, takesPrecedence } from "../../core/replication.js";
 
 /** A kind of record supplies its key, its check and its merge rule. */
 export interface RecordKind<T> {
@@ -24,8 +24,8 @@ export interface RecordKind<T> {
   decode(encoded: Uint8Array): T;
   /** A store has one record for each key. The key must be a safe file name. */
   keyOf(record: T): string;
-  /** The merge rule. A rank must not depend on bytes that others can change, such as those of a signature. */
-  rankOf(record: T): Rank;
+  /** The merge rule. A precedence must not depend on bytes that others can change, such as those of a signature. */
+  precedenceOf(record: T): Precedence;
   /**
    * Verifies a record before it is stored.
    * @param tolerance seconds by which a time may exceed its limits, because another validator's clock has accepted it
@@ -58,7 +58,7 @@ export interface Stored<T> {
   readonly key: string;
   /** A hash of the key, in hexadecimal. */
   readonly id: string;
-  readonly rank: Rank;
+  readonly precedence: Precedence;
   readonly record: T;
   readonly encoded: Uint8Array;
 }
@@ -80,7 +80,7 @@ export const idOf = (key: string): string => bytesToHex(shortHash(key));
 
 export const groupOf = (id: string): number => Number.parseInt(id.slice(0, 2), 16);
 
-/** Inverts a rank component, so that the lower value wins. */
+/** Inverts a precedence component, so that the lower value wins. */
 export const lowestFirst = (value: number): number => Number.MAX_SAFE_INTEGER - value;
 
 export const isDamaged = (error: unknown): boolean =>
@@ -119,7 +119,7 @@ export abstract class ReplicatedStore<T> {
   /** Returns the value for the summary, which changes with the records. */
   abstract digest(): Uint8Array;
 
-  /** Returns the digest of a group's ids and ranks. */
+  /** Returns the digest of a group's ids and precedences. */
   abstract groupDigest(number: number): Uint8Array;
 
   /**
@@ -154,14 +154,14 @@ export abstract class ReplicatedStore<T> {
     return this.findId(idOf(key));
   }
 
-  /** Returns whether a valid record with this id and rank would replace what the store has. */
-  wants(id: string, rank: Rank): boolean {
+  /** Returns whether a valid record with this id and precedence would replace what the store has. */
+  wants(id: string, precedence: Precedence): boolean {
     const own = this.findId(id);
-    return own === undefined || outranks(rank, own.rank);
+    return own === undefined || takesPrecedence(precedence, own.precedence);
   }
 
   /**
-   * Verifies records uploaded by their author, and stores those that outrank the stored versions.
+   * Verifies records uploaded by their author, and stores those that take precedence over the stored versions.
    * @returns for each record, the version now stored under its key; undefined if the store is full
    * @throws the error of the first invalid record, before anything is stored
    */
@@ -169,18 +169,19 @@ export abstract class ReplicatedStore<T> {
     const entries = records.map((encoded) => this.decode(encoded));
     for (const { record } of entries) this.kind.check(record, 0);
     if (this.kind.admit) await this.#admit(entries);
-    const wanted = entries.filter(({ id, rank }) => this.wants(id, rank));
+    const wanted = entries.filter(({ id, precedence }) => this.wants(id, precedence));
     await (wanted.length === 0 ? this.flush() : this.#store(wanted));
     return entries.map(({ key }) => this.find(key)?.record);
   }
 
   /**
    * Checks an upload after `put`, so that a withdrawal without effect is not acknowledged.
-   * @throws SwarmkeepError `record-outdated` if another version outranks it
+   * @throws SwarmkeepError `record-outdated` if another version takes precedence over it
    */
   expectEffective(encoded: Uint8Array): void {
-    const { key, rank } = this.decode(encoded);
-    if (outranks(this.find(key)?.rank ?? rank, rank)) throw outdated(`another record ${key} of ${this.kind.name}`);
+    const { key, precedence } = this.decode(encoded);
+    if (takesPrecedence(this.find(key)?.precedence ?? precedence, precedence))
+      throw outdated(`another record ${key} of ${this.kind.name}`);
   }
 
   /**
@@ -199,10 +200,10 @@ export abstract class ReplicatedStore<T> {
       const began = performance.now();
       try {
         const entry = this.decode(encoded);
-        if (this.wants(entry.id, entry.rank) && !this.kind.hasEnded?.(entry.record, now)) {
+        if (this.wants(entry.id, entry.precedence) && !this.kind.hasEnded?.(entry.record, now)) {
           this.kind.check(entry.record, CLOCK_SKEW_SECONDS);
-          // Count the replacement of a stored record as wasted time. In the record of a used one-time code the rank is
-          // not signed, so a dishonest validator could keep raising it to cause endless disk writes.
+          // Count the replacement of a stored record as wasted time. In the record of a used one-time code the
+          // precedence is not signed, so a dishonest validator could keep raising it to cause endless disk writes.
           if (this.holds(entry.id)) wastedMilliseconds += REWRITE_MILLISECONDS;
           valid.set(entry, performance.now() - began);
           continue;
@@ -231,7 +232,7 @@ export abstract class ReplicatedStore<T> {
     const encoded = new Uint8Array(given);
     const record = this.kind.decode(encoded);
     const key = this.kind.keyOf(record);
-    return { key, id: idOf(key), rank: this.kind.rankOf(record), record, encoded };
+    return { key, id: idOf(key), precedence: this.kind.precedenceOf(record), record, encoded };
   }
 
   async #admit(entries: readonly Stored<T>[]): Promise<void> {
@@ -262,7 +263,8 @@ export abstract class ReplicatedStore<T> {
       if (this.ifInForce(entry) === undefined) continue;
       if (
         rival === undefined ||
-        (outranks(entry.rank, rival.rank) && this.kind.mayReplace?.(entry.record, rival.record) !== false)
+        (takesPrecedence(entry.precedence, rival.precedence) &&
+          this.kind.mayReplace?.(entry.record, rival.record) !== false)
       )
         best.set(entry.key, entry);
     }

@@ -78,8 +78,8 @@ export function replicationRoutes(
 }
 
 /**
- * Returns one page of record ids and ranks. Records are grouped by the first byte of their id, and only groups whose
- * digest differs from the reader's are listed.
+ * Returns one page of record ids and precedences. Records are grouped by the first byte of their id, and only groups
+ * whose digest differs from the reader's are listed.
  */
 async function listingOf(
   store: ReplicatedStore<unknown>,

@@ -21,9 +21,9 @@ import {
   ID_LENGTH,
   type ListingEntry,
   REPLICATION_LIMITS,
-  type Rank,
+  type Precedence,
   type RecordChanges,
-  outranks,
+  takesPrecedence,
 } from "../../core/replication.js";
 import { filesIn, migrateFiles } from "../compat/record-folder.js";
 import type { RecordDatabase } from "./record-database.js";
@@ -56,13 +56,13 @@ export interface Progress {
   readonly unsettled: readonly Uint8Array[];
 }
 
-interface RankedRow {
+interface PrecedenceRow {
   readonly row: number;
   readonly first: number;
   readonly second: number;
 }
 
-interface ListedRow extends RankedRow {
+interface ListedRow extends PrecedenceRow {
   readonly id: Uint8Array;
   readonly due: number;
 }
@@ -106,11 +106,11 @@ export class TableStore<T> extends ReplicatedStore<T> {
     });
   }
 
-  /** Stores records without verifying them, unless the stored version ranks at least as high. */
+  /** Stores records without verifying them, unless the stored version has at least the same precedence. */
   async adopt(entries: readonly Stored<T>[]): Promise<void> {
     await this.#eachInTransaction(entries, (entry) => {
       const own = this.#rowOf(entry.id);
-      if (own === undefined || outranks(entry.rank, [own.first, own.second])) this.#insert(entry);
+      if (own === undefined || takesPrecedence(entry.precedence, [own.first, own.second])) this.#insert(entry);
     });
   }
 
@@ -135,9 +135,9 @@ export class TableStore<T> extends ReplicatedStore<T> {
     return this.#storedAt(row).record;
   }
 
-  override wants(id: string, rank: Rank): boolean {
+  override wants(id: string, precedence: Precedence): boolean {
     const own = this.#rowInForce(id);
-    return own === undefined || outranks(rank, [own.first, own.second]);
+    return own === undefined || takesPrecedence(precedence, [own.first, own.second]);
   }
 
   /** Lets the next sweep examine a record, if it exists. Only within a transaction. */
@@ -263,11 +263,11 @@ export class TableStore<T> extends ReplicatedStore<T> {
     await Promise.all(items.map((item) => this.#database.store.write(() => work(item))));
   }
 
-  #insert({ id, rank, record, encoded }: Stored<T>): void {
+  #insert({ id, precedence, record, encoded }: Stored<T>): void {
     const own = this.#rowOf(id);
     if (own !== undefined) this.#delete(own.row, this.#storedAt(own.row));
     const insert = this.#sql("INSERT INTO $ (id, first, second, due, encoded) VALUES (?, ?, ?, ?, ?)");
-    insert.run(hexToBytes(id), ...rank, this.kind.dueAt(record), encoded);
+    insert.run(hexToBytes(id), ...precedence, this.kind.dueAt(record), encoded);
     this.#groupDigests.delete(groupOf(id));
     this.kind.inserted?.(this.inserted, record, own !== undefined);
   }
@@ -286,15 +286,15 @@ export class TableStore<T> extends ReplicatedStore<T> {
         return own !== undefined && (due > now || !this.kind.hasEnded(this.atRow(own.row), now));
       };
       const isPlain = due > now && this.kind.isRowInForce === undefined;
-      yield isPlain || isOffered() ? { id, rank: [first, second] } : undefined;
+      yield isPlain || isOffered() ? { id, precedence: [first, second] } : undefined;
     }
   }
 
-  #rowOf(id: string): RankedRow | undefined {
-    return this.#sql("SELECT row, first, second FROM $ WHERE id = ?").get(hexToBytes(id)) as RankedRow | undefined;
+  #rowOf(id: string): PrecedenceRow | undefined {
+    return this.#sql("SELECT row, first, second FROM $ WHERE id = ?").get(hexToBytes(id)) as PrecedenceRow | undefined;
   }
 
-  #rowInForce(id: string): RankedRow | undefined {
+  #rowInForce(id: string): PrecedenceRow | undefined {
     const own = this.#rowOf(id);
     return own !== undefined && this.kind.isRowInForce?.(own.row) !== false ? own : undefined;
   }

@@ -56,7 +56,7 @@ export class RevokedStore {
       name: "revoked-certificates",
       decode: decodeRevokedCertificate,
       keyOf: ({ serial }) => serialName(serial),
-      rankOf: ({ generation, revoked }) => [generation, lowestFirst(revoked)],
+      precedenceOf: ({ generation, revoked }) => [generation, lowestFirst(revoked)],
       check: (record) => this.verify(record),
       isInForce: ({ generation }) => generation === options.keys()?.generation,
       hasEnded: ({ until }, time) => until + KEPT_SECONDS <= time,

@@ -7,7 +7,7 @@ import {
   MAXIMUM_HISTORY_LENGTH,
   type ReplacedChain,
   encodeReplacedChain,
-  rankOfChain,
+  precedenceOfChain,
   verifyReplacedChain,
 } from "../../core/company/company-history.js";
 import type { DocumentKind } from "../../core/roots/document-kinds.js";
@@ -35,11 +35,12 @@ export async function openReplacedChains(
       // Decoding verifies the signature. That of a replaced root key counts, since devices still have its versions.
       decode: (encoded) => verifyReplacedChain(encoded, kind),
       check: () => undefined,
-      keyOf: ({ chain }) => String(rankOfChain(chain)),
+      keyOf: ({ chain }) => String(precedenceOfChain(chain)),
       // A validator that was away learns of the successor late.
-      rankOf: ({ chain, until }) => [chain.time, lowestFirst(until)],
+      precedenceOf: ({ chain, until }) => [chain.time, lowestFirst(until)],
       beginsAt: ({ chain }) => chain.time,
-      surplusOf: (all) => all.toSorted((a, b) => rankOfChain(b.chain) - rankOfChain(a.chain)).slice(KEPT_VERSIONS),
+      surplusOf: (all) =>
+        all.toSorted((a, b) => precedenceOfChain(b.chain) - precedenceOfChain(a.chain)).slice(KEPT_VERSIONS),
     },
     listFile(file, MAXIMUM_HISTORY_LENGTH),
   );
@@ -47,7 +48,7 @@ export async function openReplacedChains(
   return {
     store,
     async keep(offered, stored) {
-      if (stored !== undefined && rankOfChain(offered) > rankOfChain(stored))
+      if (stored !== undefined && precedenceOfChain(offered) > precedenceOfChain(stored))
         await store.put([encodeReplacedChain({ chain: stored, until: nowSeconds() })]);
     },
     route: {

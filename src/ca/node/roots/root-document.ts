@@ -9,7 +9,7 @@ import { HttpError } from "../../../base/net/error-body.js";
 import type { Route } from "../../../base/net/server.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type DocumentKind, type Signed, orderOf, signerOf } from "../../core/roots/document-kinds.js";
-import { type Rank, outranks } from "../../core/replication.js";
+import { type Precedence, takesPrecedence } from "../../core/replication.js";
 import { documentFor } from "../compat/first-root.js";
 import { singleFile } from "../replication/record-files.js";
 import { RecordStore } from "../replication/record-store.js";
@@ -54,7 +54,7 @@ export class RootDocument<T extends Signed> {
   ) {
     this.#kind = kind;
     this.#checkOffer = checkOffer;
-    const rankOf = (document: T): Rank => [orderOf(kind, document), kind.timeOf(document)];
+    const precedenceOf = (document: T): Precedence => [orderOf(kind, document), kind.timeOf(document)];
     const expectContinues = (document: T, known: T): void => {
       if (signerOf(known) === signerOf(document)) kind.expectContinues?.(document, known);
     };
@@ -69,13 +69,14 @@ export class RootDocument<T extends Signed> {
           throw new Refusal("root-old", `the ${kind.name} is signed by a replaced root key`);
         // Checked for replicated versions too, since the other validator may be dishonest.
         const known = this.current();
-        if (known !== undefined && outranks(rankOf(document), rankOf(known))) expectContinues(document, known);
+        if (known !== undefined && takesPrecedence(precedenceOf(document), precedenceOf(known)))
+          expectContinues(document, known);
       },
       mayReplace: (document, known) => ifValid(() => (expectContinues(document, known), true)) === true,
       // A document signed by the previous root key stays valid during the overlap. A stolen key has no overlap.
       isInForce: (document) => signerOf(document) >= inForce().number - Number(inForce().isOverlap),
       keyOf: () => ONLY_KEY,
-      rankOf,
+      precedenceOf,
     };
     this.store = new RecordStore(records, singleFile(file));
   }

@@ -34,12 +34,12 @@ const LIES: readonly ((call: Call) => Promise<Uint8Array>)[] = [
       const page = messages.decodeRecordChanges(honest);
       return messages.encodeRecordChanges({
         ...page,
-        entries: page.entries.map(({ id }) => ({ id, rank: [2 ** 53 - 1, 0] })),
+        entries: page.entries.map(({ id }) => ({ id, precedence: [2 ** 53 - 1, 0] })),
       });
     }
     if (path === CA_PATH.replicationListing) {
       return messages.encodeRecordListing(
-        messages.decodeRecordListing(honest).map(({ id }) => ({ id, rank: [2 ** 53 - 1, 0] })),
+        messages.decodeRecordListing(honest).map(({ id }) => ({ id, precedence: [2 ** 53 - 1, 0] })),
       );
     }
     return messages.encodeFetchedRecords(

@@ -10,7 +10,7 @@ import { replicationRoutes } from "../../../../src/ca/node/replication/serving.j
 import { codeOf } from "../../../errors.js";
 import { callRoute } from "../four-members.js";
 
-/** A record is the text "key rank content". */
+/** A record is the text "key precedence content". */
 function newStore() {
   const files = { path: "", list: async () => [], read: async () => [], write: async () => undefined };
   return new RecordStore<string[]>(
@@ -18,7 +18,7 @@ function newStore() {
       name: "notes",
       decode: (encoded) => Buffer.from(encoded).toString().split(" "),
       keyOf: ([key = ""]) => key,
-      rankOf: ([, rank]) => [Number(rank), 0],
+      precedenceOf: ([, precedence]) => [Number(precedence), 0],
       check([, , content]) {
         if (content === "forged") throw malformed("note", "is forged");
       },
@@ -63,7 +63,7 @@ describe("reading another validator's records", () => {
     await other.put([Buffer.from("7 2")]);
     await own.put([Buffer.from("8 2")]);
     await read();
-    expect(["7", "8"].map((key) => own.find(key)?.rank[0])).to.deep.equal([2, 2]);
+    expect(["7", "8"].map((key) => own.find(key)?.precedence[0])).to.deep.equal([2, 2]);
     expect(answers).to.have.length(2);
     expect(Math.max(...answers)).to.be.below(1_000);
   });
@@ -109,7 +109,7 @@ describe("reading another validator's records", () => {
       () => 0,
       async (milliseconds) => void rests.push(milliseconds),
     );
-    for (const rank of ["1", "2"]) await intake.take(notes(64, rank));
+    for (const precedence of ["1", "2"]) await intake.take(notes(64, precedence));
     expect(rests).to.deep.equal([19 * 2 * 64]);
   });
 

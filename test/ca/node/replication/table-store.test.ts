@@ -27,7 +27,7 @@ type Store = ReplicatedStore<string[]>;
 
 /** More than a page of a listing. */
 const MANY = 1_100;
-const note = (key: number | string, rank = 1, end = 9) => Buffer.from(`${key} ${rank} ${end}`);
+const note = (key: number | string, precedence = 1, end = 9) => Buffer.from(`${key} ${precedence} ${end}`);
 const notes = (length: number) => Array.from({ length }, (_, key) => note(key));
 
 describe("replicated records in a database", () => {
@@ -41,7 +41,7 @@ describe("replicated records in a database", () => {
   });
   after(removeScratchFolders);
 
-  /** A record is the text "key rank end". */
+  /** A record is the text "key precedence end". */
   const kind: TableKind<string[]> = {
     name: "notes",
     decode(encoded) {
@@ -50,7 +50,7 @@ describe("replicated records in a database", () => {
       return Buffer.from(encoded).toString().split(" ");
     },
     keyOf: ([key = ""]) => key,
-    rankOf: ([, rank]) => [Number(rank), 2 ** 53 - 1],
+    precedenceOf: ([, precedence]) => [Number(precedence), 2 ** 53 - 1],
     check([key]) {
       if (key === refusedKey) throw malformed("note", "is not valid yet");
     },
@@ -93,7 +93,7 @@ describe("replicated records in a database", () => {
     decoded = 0;
     [own, other] = [await open(own.folder), await open(other.folder)];
     const answers = await read(own, serving(other));
-    expect([own.find("7")?.rank[0], own.find("new")?.rank[0], answers.length]).to.deep.equal([2, 1, 2]);
+    expect([own.find("7")?.precedence[0], own.find("new")?.precedence[0], answers.length]).to.deep.equal([2, 1, 2]);
     expect(Math.max(decoded, ...answers)).to.be.below(100);
   });
 
@@ -173,7 +173,7 @@ describe("replicated records in a database", () => {
     await read(older, serving(own));
     await older.put([note(7, 2), note("new")]);
     await read(own, ofOlder);
-    expect([older.size, own.find("7")?.rank[0], own.find("new")?.rank[0]]).to.deep.equal([MANY + 1, 2, 1]);
+    expect([older.size, own.find("7")?.precedence[0], own.find("new")?.precedence[0]]).to.deep.equal([MANY + 1, 2, 1]);
     expect([await read(own, ofOlder), await read(older, serving(own))], "empty listings").to.deep.equal([[1], [1]]);
     const request = messages.encodeChangesRequest({ kind: "notes", after: messages.FIRST_POSITION });
     expect(await codeOf(serving(older)(CA_PATH.replicationChanges, request))).to.equal("malformed");
