@@ -237,7 +237,7 @@ describe("the health of a mesh", () => {
     const health = await judged(mesh, T + 351);
     expect(health).to.include({ level: "bad", problem: "Signatures", spare: -1 });
     expect(health.words).to.match(
-      /Seat 3 did not post .* heads in its turn, .*: at least 2 more cannot sign or post\.$/,
+      /Seat 3 did not post .* heads for which it was first, .*: at least 2 more cannot sign or post\.$/,
     );
     expect(health.findings.map(({ detail }) => detail).join(" ")).not.to.contain("may fail");
     const endpointOf = (seat: number): string => health.seats[seat - 1]?.endpoint ?? "";

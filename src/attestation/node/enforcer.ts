@@ -1,6 +1,6 @@
 /**
  * Holds devices that have failed or are overdue, and releases those that have recovered (docs/protocol/attestation.md,
- * section 7). Confirms attested candidates for the draw. Any account may send the transactions; members take turns
+ * section 7). Confirms attested candidates for the draw. Any account may send the transactions; members stagger them
  * after each batch of attestation records and in each scheduled interval of the attestation log, so that nobody else
  * has to.
  */
@@ -8,9 +8,9 @@ import { WORD_BITS } from "../../ca/core/drl.js";
 import { type DueWord, ENFORCED_AT_ONCE, dueWords, enforceCall, isRefusedWith } from "../ledger/attestation-holds.js";
 import type { Call, TransactionSender } from "../../ledger/sender.js";
 import type { DeadlineTable } from "../core/attestation-deadlines.js";
-import { placeInTurn } from "../../committee/core/turns.js";
+import { staggerPosition } from "../../committee/core/stagger.js";
 import type { Logger } from "../../base/runtime/log.js";
-import { type FinalisedBlock, type SigningStatus, Turns } from "../../committee/node/published.js";
+import { type FinalisedBlock, type SigningStatus, Stagger } from "../../committee/node/published.js";
 import { dueConfirmation } from "./confirmations.js";
 import { inFairOrder, tenantOf } from "./fair-order.js";
 import { AttestationLogState } from "../ledger/attestation-log-state.js";
@@ -20,20 +20,20 @@ export interface EnforcerOptions {
   readonly address: string;
   readonly signingStatus: SigningStatus;
   readonly sender: Pick<TransactionSender, "send">;
-  /** Seconds between the turns of members. */
-  readonly turnSeconds: number;
+  /** Seconds between the attempts of members. */
+  readonly staggerSeconds: number;
   readonly log: Logger;
 }
 
 export class Enforcer {
   readonly #options: EnforcerOptions;
-  readonly #turns: Turns;
-  /** The last interval and batch for which this member had its turn. */
+  readonly #stagger: Stagger;
+  /** The last interval and batch for which this member has waited out its delay. */
   #done = "";
 
   constructor(options: EnforcerOptions) {
     this.#options = options;
-    this.#turns = new Turns(options.turnSeconds);
+    this.#stagger = new Stagger(options.staggerSeconds);
   }
 
   /**
@@ -47,7 +47,8 @@ export class Enforcer {
     const { attestation, bitmap } = projection;
     const name = `${interval}/${projection.stateOf(AttestationLogState).newest?.number}`;
     if (committee === undefined || signer === undefined || name === this.#done) return;
-    if (!this.#turns.hasCome(name, placeInTurn(signer.seat, interval, committee.quorum.n), finalised.timestamp)) return;
+    if (!this.#stagger.isDue(name, staggerPosition(signer.seat, interval, committee.quorum.n), finalised.timestamp))
+      return;
     this.#done = name;
     const state = {
       held: (word: number): bigint => bitmap.unattested(word),

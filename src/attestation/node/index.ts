@@ -1,5 +1,5 @@
 /** Attestation in a validator: verdicts on evidence, and their log if the mesh has one. */
-import { TURN_SECONDS } from "../../committee/core/turns.js";
+import { STAGGER_SECONDS } from "../../committee/core/stagger.js";
 import {
   type CommitteeTerm,
   type DaemonHost,
@@ -41,7 +41,7 @@ export async function openAttestation(host: DaemonHost<IssuingHost>, proofs: Age
 
   const { openAttestationLog } = await import("./open-log.js");
   const { attestationLogRoutes } = await import("./log-routes.js");
-  const opened = await openAttestationLog({ ...host, ...member, address, office, turnSeconds: TURN_SECONDS });
+  const opened = await openAttestationLog({ ...host, ...member, address, office, staggerSeconds: STAGGER_SECONDS });
   const { keeper, pending, signatures, deadlines } = opened;
   return {
     routes: [

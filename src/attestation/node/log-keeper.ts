@@ -1,6 +1,6 @@
 /**
  * Keeps the log of attestation records (docs/protocol/attestation.md, section 4). At regular times of the chain, one
- * member in turn collects the records that the committee has signed, has a batch of them signed, and sends it to the
+ * member collects the records that the committee has signed, has a batch of them signed, and sends it to the
  * ledger. The ledger decides between batches for the same number, so members sign every correct one and need no
  * agreement. A batch here is a set of attestation records whose Merkle root one transaction appends to the log.
  */
@@ -29,7 +29,7 @@ import {
   encodePendingPage,
 } from "../core/attestation-batches.js";
 import { DeadlineTable } from "../core/attestation-deadlines.js";
-import { placeInTurn } from "../../committee/core/turns.js";
+import { staggerPosition } from "../../committee/core/stagger.js";
 import type { Logger } from "../../base/runtime/log.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
@@ -38,7 +38,7 @@ import {
   type FinalisedBlock,
   type InOfficeParts,
   type MeshContext,
-  Turns,
+  Stagger,
   notInOffice,
 } from "../../committee/node/published.js";
 import { dueNotices, trueNotices } from "./absences.js";
@@ -68,8 +68,8 @@ export interface LogKeeperOptions extends ErasingOptions, ConfirmerOptions {
   readonly sender: Pick<TransactionSender, "send">;
   /** Returns the connections to the other members, or undefined if this process may not sign. */
   readonly office: () => Pick<InOfficeParts, "peers"> | undefined;
-  /** Seconds between the turns of members. */
-  readonly turnSeconds: number;
+  /** Seconds between the attempts of members. */
+  readonly staggerSeconds: number;
   readonly bls: Bls;
   readonly log: Logger;
 }
@@ -83,7 +83,7 @@ interface AppliedBatch {
 export class LogKeeper {
   readonly #options: LogKeeperOptions;
   readonly #separator: Uint8Array;
-  readonly #turns: Turns;
+  readonly #stagger: Stagger;
   readonly #enforcer: Enforcer;
   readonly #confirmer: RecordConfirmer;
   readonly #stop = new AbortController();
@@ -103,7 +103,7 @@ export class LogKeeper {
     const { context, address } = options;
     const { chainId, meshId } = context;
     this.#separator = domainSeparator({ chainId, meshId, verifyingContract: fromHex0x(address) });
-    this.#turns = new Turns(options.turnSeconds);
+    this.#stagger = new Stagger(options.staggerSeconds);
     this.#enforcer = new Enforcer(options);
     this.#confirmer = new RecordConfirmer(options, () => this.#witnesses(), this.#stop.signal);
   }
@@ -235,7 +235,7 @@ export class LogKeeper {
 
   async #continueLog(finalised: FinalisedBlock, interval: number): Promise<void> {
     const applied = await this.#applyFinalBatches(finalised);
-    // After a restart, records wait for the next interval: another member may have its turn now.
+    // After a restart, records wait for the next interval: another member may be acting now.
     this.#done ??= interval;
     // The last batch was large, so more records may be waiting: allow another batch in this interval.
     if ((applied?.payloads.length ?? 0) >= PAGE_RECORDS) this.#done = interval - 1;
@@ -367,15 +367,15 @@ export class LogKeeper {
     const { committee, signer } = signingStatus;
     const parts = office();
     if (committee === undefined || signer === undefined || parts === undefined) return true;
-    const turn = placeInTurn(signer.seat, interval, committee.quorum.n);
-    // A member without pending records proposes nothing, unless it is first in turn. That member also looks for records
-    // that only others know, such as those of the previous committee.
-    if (turn > 0 && pending.size === 0) return true;
+    const position = staggerPosition(signer.seat, interval, committee.quorum.n);
+    // A member without pending records proposes nothing, unless it is first in the stagger. That member also looks for
+    // records that only others know, such as those of the previous committee.
+    if (position > 0 && pending.size === 0) return true;
     const head = this.#head();
     const table = await this.#baseAt(finalised.number);
     // The deadlines are missing, or another batch became final while they were enforced.
     if (table === undefined) return false;
-    if (!this.#turns.hasCome(`${interval}/${head.number}`, turn, finalised.timestamp)) return false;
+    if (!this.#stagger.isDue(`${interval}/${head.number}`, position, finalised.timestamp)) return false;
     const newest = await AttestationLog__factory.connect(address, source.endpoint.provider).head();
     // Another member's batch is in a block that is not final yet.
     if (Number(newest.number) > head.number) return true;

@@ -19,7 +19,7 @@ import { openProxyTunnel } from "./tunnel.js";
 export const PROBE_MILLISECONDS = 25_000;
 
 /** Time after which the next address of a name is tried as well. */
-const STAGGER_MILLISECONDS = 250;
+const ATTEMPT_DELAY_MILLISECONDS = 250;
 const ADDRESSES_PER_FAMILY = 4;
 
 /** Returns a stream to `target`. @throws SwarmkeepError `proxy-unreachable`, `proxy-refused`; errors of sockets */
@@ -73,7 +73,7 @@ async function dialDirectly({ host, port }: Endpoint, signal: AbortSignal): Prom
       if (done.signal.aborted || signal.aborted) break;
       const attempt = whenOpen(connect({ host: address, port, noDelay: true }), "connect", done.signal);
       attempts.push(attempt);
-      await Promise.race([attempt.then(abort, () => undefined), pause(STAGGER_MILLISECONDS, done.signal)]);
+      await Promise.race([attempt.then(abort, () => undefined), pause(ATTEMPT_DELAY_MILLISECONDS, done.signal)]);
     }
     return await Promise.any(attempts);
   } catch (error) {

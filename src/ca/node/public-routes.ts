@@ -28,7 +28,7 @@ import type { Stores } from "./stores.js";
 type Member = Pick<IssuingHost["issuing"], "signingStatus" | "nowSeconds">;
 type BundleStores = Pick<Stores, "files" | "listPath" | "roots">;
 
-/** Long enough for another member to collect the signature if the first in turn is absent, and for a handover. */
+/** Long enough for another member to collect the signature if the first one is absent, and for a handover. */
 const CRL_WAIT = { steps: 60, milliseconds: 250 } as const;
 
 /**

@@ -19,8 +19,8 @@ const GAS = {
  * limit at twice the base fee.
  */
 const RESERVE_GAS = 2_000_000n;
-/** Minimum delay between two members' turns to post a head. `blocks` lets a member see the previous transaction. */
-export const POSTING_TURN = { seconds: 3, blocks: 2 } as const;
+/** Minimum delay between two members' attempts to post a head. `blocks` lets a member see the previous transaction. */
+export const POSTING_STAGGER = { seconds: 3, blocks: 2 } as const;
 
 /** Days of funds below which operators are warned; deploy/monitoring/alerts.yml has the same number. */
 export const LOW_FUNDS_DAYS = DEADLINES["validator-funds"].warningSeconds / 86_400;
@@ -41,14 +41,14 @@ export function postingOn(chainId: bigint, postEvery: PostEvery): PostEvery {
   return postEvery === "auto" && DEVELOPMENT_CHAINS.includes(chainId) ? 1 : postEvery;
 }
 
-/** Returns the seconds that a head may take from its tick to the ledger, if only the last member in turn posts it. */
+/** Returns the seconds that a head may take from its tick to the ledger, if only the last member posts it. */
 export function postingDelay({ chainId, seats, parameters }: RunningMesh): number {
   const pace = Number(parameters.finalityBlocks) === 0 ? chainOf(chainId)?.pace : undefined;
   // The chain's finality delay is unknown. Half the freshness limit is an upper estimate, because `mesh init` proposes
   // limits of more than twice that delay.
   if (pace === undefined) return freshnessSeconds(parameters) / 2;
-  const turn = Math.max(POSTING_TURN.seconds, POSTING_TURN.blocks * pace.blockSeconds);
-  return pace.finalitySeconds + Number(parameters.tickSeconds) + seats * turn;
+  const stagger = Math.max(POSTING_STAGGER.seconds, POSTING_STAGGER.blocks * pace.blockSeconds);
+  return pace.finalitySeconds + Number(parameters.tickSeconds) + seats * stagger;
 }
 
 /** Returns n such that every n-th scheduled head is posted while the revocation list is unchanged; 0 for none. */

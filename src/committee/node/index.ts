@@ -10,7 +10,7 @@ import { InstanceLease } from "./signing/instance-lease.js";
 import { PeerLeases } from "./signing/peer-leases.js";
 import { VoteRecord, type Voting } from "./signing/voting.js";
 import { CeremonyRunner } from "./office/ceremony.js";
-import { TURN_SECONDS } from "../core/turns.js";
+import { STAGGER_SECONDS } from "../core/stagger.js";
 import { memberRoutes } from "./member-routes.js";
 import { askForConfirmation } from "./office/repair-confirmation.js";
 import { RepairGuard } from "./office/repair-guard.js";
@@ -92,7 +92,7 @@ export async function openCommittee(
     ...common,
     calls,
     voting,
-    turnSeconds: TURN_SECONDS,
+    staggerSeconds: STAGGER_SECONDS,
     isEpochHeld: isEpochHeldByOwner,
     rules: async () => RELEASES[await releaseOf(context.addresses.anchor, source.endpoint.provider)],
   });
@@ -139,7 +139,7 @@ export function openMeasuring(
     channel,
     office: () => member.term().office,
     isEligible,
-    turnSeconds: TURN_SECONDS,
+    staggerSeconds: STAGGER_SECONDS,
     metrics: probeMetrics(member.metrics),
     clock,
     log,

@@ -2,7 +2,7 @@
  * The daemon-side committee API for other modules. They may import no other file in this folder (enforced by
  * test/architecture.test.ts), so anything not exported here is private.
  */
-export { Turns } from "./chain/turns.js";
+export { Stagger } from "./chain/stagger.js";
 export { canonicalSignature } from "./compat/stored-signature.js";
 export type { MeshContext } from "./mesh-context.js";
 export type { DaemonHost, DaemonModule, MemberHost, ValidatorHost, ValidatorModule } from "./module.js";

@@ -1,8 +1,8 @@
 /**
  * Reshares keys automatically, as their mandate from the customer allows (docs/protocol/custody.md, section 8): on
  * schedule, and to replace a faulty custodian. Every custodian runs a caretaker. The first custodian in the plan
- * starts, and the others take over in turn if nothing happens. A key version is complete once every one of its
- * custodians has signed a receipt for its shares.
+ * starts, and the others take over one after another if nothing happens. A key version is complete once every one of
+ * its custodians has signed a receipt for its shares.
  */
 import { randomBytes } from "node:crypto";
 
@@ -48,7 +48,7 @@ const LOOK_SECONDS = 60;
 /** Interval between liveness probes of the same custodian. */
 const CONTACT_SECONDS = 300;
 /** Before starting a resharing, a custodian waits this long for each healthy custodian that precedes it in the plan. */
-const TURN_SECONDS = 60;
+const STAGGER_SECONDS = 60;
 /** Interval between attempts at the same resharing. */
 const RETRY_SECONDS = 300;
 /** Interval between clean-ups of a customer's stale shares and records (`leftovers.ts`). */
@@ -248,7 +248,7 @@ export class Caretaker {
     const { since, tried = -Infinity } = known?.change === change ? known : { since: now };
     this.#due.set(id, { since, change, tried });
     const before = custodians.filter((_, i) => i < position && !reasons.has(i)).length;
-    if (now - since < before * TURN_SECONDS || now - tried < RETRY_SECONDS) return;
+    if (now - since < before * STAGGER_SECONDS || now - tried < RETRY_SECONDS) return;
     this.#due.set(id, { since, change, tried: now });
     if (mandate.isListed && (await mandates.isReplacedAfter(held.record))) return;
     if (mandate.isListed && reasons.size === 0 && (await this.#awaitsListing(held.record))) {

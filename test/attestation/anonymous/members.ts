@@ -109,7 +109,7 @@ export class Member {
       secret: this.secret,
       peers: () => peers,
       files: new DealingFiles(this.folder),
-      turnSeconds: 5,
+      staggerSeconds: 5,
       bls: { ...blstBls, verify: (...given) => (this.verified++, blstBls.verify(...given)) },
       log: silentLogger,
     });
@@ -196,7 +196,7 @@ export class CredentialMembers implements KeyLedger {
     this.keys.push({ ...signed, epoch: this.epoch });
   }
 
-  /** Lets the members that are up read blocks, each a turn after the previous one; by default until all have had one. */
+  /** Lets the members that are up read blocks, one stagger apart; by default until the delays of all are over. */
   async run(blocks = this.members.length + 3): Promise<void> {
     for (let block = 0; block < blocks; block++) {
       const finalised = { timestamp: (this.#time += 5) } as FinalisedBlock;

@@ -51,7 +51,7 @@ describe("a member that enforces deadlines within a daily limit", () => {
       address: "0x",
       signingStatus,
       sender: { send },
-      turnSeconds: 0,
+      staggerSeconds: 0,
       log: silentLogger,
     });
     async function wordsIn(interval: number): Promise<number[]> {

@@ -143,7 +143,7 @@ export class LogMember {
       witnesses: (): readonly Witnesses[] => [{ peers, ...QUORUM }, ...world.ousted],
       sender: { send: (call: Call) => world.send(call) } as never,
       office: () => ({ peers }),
-      turnSeconds: 3,
+      staggerSeconds: 3,
       log: silentLogger,
     });
   }
@@ -206,8 +206,8 @@ export class LogWorld {
   /** @param clock of members' patience with each other */
   static async open(clock = hastyClock): Promise<LogWorld> {
     const made = await withLog(await network.create());
-    // Intervals, and the member whose turn is first, follow from the chain's time, which begins at the wall clock. The
-    // turns of `interval` must not reach into the next one.
+    // Intervals, and the first member in the stagger, follow from the chain's time, which begins at the wall clock. The
+    // stagger of `interval` must not reach into the next one.
     const { time } = made.mesh.on.networkHelpers;
     const cycle = SEATS.length * PARAMETERS.headSeconds;
     await time.increaseTo((Math.floor((await time.latest()) / cycle) + 1) * cycle);
@@ -318,10 +318,10 @@ export class LogWorld {
     await this.read();
   }
 
-  /** Moves the chain to the next interval of batches, and lets every member have its turn. */
+  /** Moves the chain to the next interval of batches, and lets every member wait out its delay. */
   async interval(members: readonly LogMember[] = this.members): Promise<void> {
     await this.mesh.on.networkHelpers.time.increase(PARAMETERS.headSeconds);
-    for (let turn = 0; turn <= SEATS.length; turn++) {
+    for (let position = 0; position <= SEATS.length; position++) {
       await this.read(members);
       await this.mesh.on.networkHelpers.time.increase(3);
     }

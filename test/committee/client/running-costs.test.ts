@@ -10,7 +10,7 @@ import {
   memberGas,
   postingInterval,
 } from "../../../src/committee/client/running-costs.js";
-import { placeInTurn } from "../../../src/committee/core/turns.js";
+import { staggerPosition } from "../../../src/committee/core/stagger.js";
 
 const GWEI = 10n ** 9n;
 const ETHER = 10n ** 18n;
@@ -39,7 +39,7 @@ describe("running costs", () => {
   it("bases a member's cost on the seat that posts most often", () => {
     for (const seats of [4, 6, 7, 16]) {
       const numbers = Array.from({ length: seats }, (_, i) => 20 * i);
-      const most = numbers.filter((number) => placeInTurn(seats, number, seats) === 0).length;
+      const most = numbers.filter((number) => staggerPosition(seats, number, seats) === 0).length;
       const { heads, epochs } = dailyGas(onEthereum(seats), 1);
       const expected = (heads * most + epochs) / seats;
       expect(memberGas(onEthereum(seats), 1), `${seats} seats`).to.be.within(expected - 1, expected + 1);

@@ -1,8 +1,8 @@
 /**
  * Provides each committee with one key for anonymous credentials (docs/protocol/anonymous-credentials.md, section
- * 2). Members propose keys in turn and sign every correct one; the ledger takes the first. A committee replaces its
- * key only if a member proves that it was dealt a bad share. A proposal here is a set of dealings that a member asks
- * the others to sign as the next key.
+ * 2). Members stagger their proposals of keys, and sign every correct one; the ledger takes the first. A committee
+ * replaces its key only if a member proves that it was dealt a bad share. A proposal here is a set of dealings that a
+ * member asks the others to sign as the next key.
  */
 import { randomBytes } from "node:crypto";
 
@@ -32,7 +32,7 @@ import {
   encodeProposalAnswer,
 } from "../../core/anonymous/messages.js";
 import { gather } from "../../../committee/core/gather.js";
-import { placeInTurn } from "../../../committee/core/turns.js";
+import { staggerPosition } from "../../../committee/core/stagger.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import {
@@ -40,7 +40,7 @@ import {
   type FinalisedBlock,
   type Peers,
   type SigningStatus,
-  Turns,
+  Stagger,
   notInOffice,
 } from "../../../committee/node/published.js";
 import type { DealingFiles } from "./dealing-files.js";
@@ -67,8 +67,8 @@ export interface KeyKeeperOptions {
   /** Returns the other members while this one is in office and may sign. */
   readonly peers: () => Peers | undefined;
   readonly files: DealingFiles;
-  /** Seconds between the turns of two members. */
-  readonly turnSeconds: number;
+  /** Seconds between the attempts of two members. */
+  readonly staggerSeconds: number;
   readonly bls: Bls;
   readonly log: Logger;
 }
@@ -100,7 +100,7 @@ interface NextKey {
 
 export class KeyKeeper {
   readonly #options: KeyKeeperOptions;
-  readonly #turns: Turns;
+  readonly #stagger: Stagger;
   readonly #stop = new AbortController();
   #newest: NewestKey | undefined;
   #readAt = 0;
@@ -112,7 +112,7 @@ export class KeyKeeper {
 
   constructor(options: KeyKeeperOptions) {
     this.#options = options;
-    this.#turns = new Turns(options.turnSeconds);
+    this.#stagger = new Stagger(options.staggerSeconds);
   }
 
   /** Does what is due at a final block, unless an earlier call is still running. Never rejects. */
@@ -274,16 +274,16 @@ export class KeyKeeper {
     complaint: Complaint | null,
     block: FinalisedBlock,
   ): Promise<void> {
-    const { ledger, bls, log, turnSeconds } = this.#options;
+    const { ledger, bls, log, staggerSeconds } = this.#options;
     const { seat } = this.#holder();
     const next = this.#expectNext(committee.epoch, (this.#newest?.number ?? 0) + 1);
     const { round, known } = next;
     // The contract accepts no key from group keys that are declared stolen.
     if (this.#options.signingStatus.projection.disabledKeys !== undefined) return;
-    // Even the first proposer waits one turn, so that the other members have read the same blocks.
-    const pause = Math.min(2 ** next.attempts, LONGEST_PAUSE / turnSeconds);
-    const turn = pause + (complaint === null ? placeInTurn(seat, round.number, committee.quorum.n) : 0);
-    if (!this.#turns.hasCome(`${round.epoch}/${round.number}/${next.attempts}`, turn, block.timestamp)) return;
+    // Even the first proposer waits for one stagger, so that the other members have read the same blocks.
+    const pause = Math.min(2 ** next.attempts, LONGEST_PAUSE / staggerSeconds);
+    const position = pause + (complaint === null ? staggerPosition(seat, round.number, committee.quorum.n) : 0);
+    if (!this.#stagger.isDue(`${round.epoch}/${round.number}/${next.attempts}`, position, block.timestamp)) return;
     next.attempts++;
     if (await ledger.has(round.number)) return;
     const members: Pick<Peers, "seats" | "get" | "post"> = {

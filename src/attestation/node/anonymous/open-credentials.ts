@@ -32,7 +32,7 @@ export interface OpenCredentialsOptions
 }
 
 /** Time for a member to collect dealings and signatures, and for its transaction. */
-const TURN_SECONDS = 5;
+const STAGGER_SECONDS = 5;
 
 export async function openCredentials(
   options: OpenCredentialsOptions,
@@ -43,7 +43,7 @@ export async function openCredentials(
     ledger: keyLedger(address, options),
     identities: (committee) => identitiesOf(signingStatus, committee),
     files: new DealingFiles(await folder.folder("credential-dealings")),
-    turnSeconds: TURN_SECONDS,
+    staggerSeconds: STAGGER_SECONDS,
   });
   atEnd(() => keeper.close());
   const issuer = new CredentialIssuer({ ...options, keeper });

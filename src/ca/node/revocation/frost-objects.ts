@@ -1,7 +1,7 @@
 /**
  * Objects that a committee signs with the Ed25519 group key at each head: the head itself, the certificate revocation
- * lists, and the CA certificates and the root history if they have changed. The member whose turn it is collects the
- * signature and sends it to the others; if it does not, the next one does.
+ * lists, and the CA certificates and the root history if they have changed. The first member in the stagger collects
+ * the signature and sends it to the others; if it does not, the next one does.
  */
 import { type DrlHead, type HeadTrust, drlHeadToSign } from "../../core/drl.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
@@ -69,8 +69,8 @@ export interface FrostObjectsOptions
   readonly revoked: RevokedStore;
   readonly replication: Pick<Replicating, "whenReady" | "refresh">;
   readonly trust: HeadTrust;
-  /** Executes `work` when this member's turn comes, unless it is done by then. */
-  readonly inTurn: (
+  /** Executes `work` after this member's stagger delay, unless it is done by then. */
+  readonly staggered: (
     number: number,
     signal: AbortSignal,
     done: () => boolean,
@@ -87,7 +87,7 @@ export class FrostObjects {
   #serials: SerialAgreement | undefined;
   /** The registrars whose entries did not all fit into the last list. */
   #crowded: readonly string[] = [];
-  /** The last head for which this member had to collect a signature. Its further objects wait for no turn. */
+  /** The last head for which this member had to collect a signature. Its further objects are not staggered. */
   #leading: number | undefined;
   /** The number of running calls of `sign` and `complete`. */
   #running = 0;
@@ -176,7 +176,7 @@ export class FrostObjects {
     const lacksCrl = isCertified && oldest < head.number;
     if (this.#running > 0 || !(lacksCrl || heads.newest?.ed25519 === null)) return;
     this.#running++;
-    // Wait for the turn again, since all members may be retrying.
+    // Stagger the attempt again, since all members may be retrying.
     this.#leading = undefined;
     await this.#sign(head, signal).catch((error: unknown) => {
       if (!signal.aborted) log.warn({ head: head.number, error }, "a head has no Ed25519 signature");
@@ -190,7 +190,7 @@ export class FrostObjects {
     const { heads, log, committee } = this.#options;
     const { number } = head;
     const isNewer = (): boolean => heads.newest?.head.number !== number;
-    await this.#inTurn(FROST_KIND.head, number, number, signal, () => isNewer() || heads.newest?.ed25519 !== null);
+    await this.#staggered(FROST_KIND.head, number, number, signal, () => isNewer() || heads.newest?.ed25519 !== null);
     const { projection } = this.#options.signingStatus;
     if (knownAuthority(projection, committee.generation) === undefined) return;
     const isAfterRekey = this.#link() !== undefined && !this.#hasAuthority();
@@ -285,24 +285,35 @@ export class FrostObjects {
     const [single, selection] = [this.agreement.propose(head), await this.#serialsOf(head.number).propose()];
     if ((await this.#list(kind, head.number, single, selection)) === undefined) return;
     const name = FILE[kind] as FileName;
-    await this.#inTurn(kind, head.number, head.number, signal, () => isNewer() || this.#numberOf(name) === head.number);
+    await this.#staggered(
+      kind,
+      head.number,
+      head.number,
+      signal,
+      () => isNewer() || this.#numberOf(name) === head.number,
+    );
   }
 
-  #signAuthority(turn: number, signal: AbortSignal): Promise<void> {
-    return this.#obtain("authority", turn, signal, () => this.#hasAuthority());
+  #signAuthority(headNumber: number, signal: AbortSignal): Promise<void> {
+    return this.#obtain("authority", headNumber, signal, () => this.#hasAuthority());
   }
 
   /** Never rejects, since members with earlier programs sign no link, and the mesh works without one. */
-  async #signLink(turn: number, signal: AbortSignal): Promise<void> {
+  async #signLink(headNumber: number, signal: AbortSignal): Promise<void> {
     const wanted = this.#link();
     if (wanted === undefined || this.#isLinkUnsafe()) return;
-    await this.#obtain("link", turn, signal, () => this.#has("link", wanted)).catch((error: unknown) => {
+    await this.#obtain("link", headNumber, signal, () => this.#has("link", wanted)).catch((error: unknown) => {
       if (!signal.aborted) this.#options.log.warn({ error }, "the link certificate was not signed");
     });
   }
 
   /** Obtains a certificate. It is signed once per generation, so first try to fetch it from other members. */
-  async #obtain(name: "authority" | "link", turn: number, signal: AbortSignal, done: () => boolean): Promise<void> {
+  async #obtain(
+    name: "authority" | "link",
+    headNumber: number,
+    signal: AbortSignal,
+    done: () => boolean,
+  ): Promise<void> {
     const { peers, committee, log } = this.#options;
     const { generation } = committee;
     const kind = FROST_KIND[name];
@@ -316,10 +327,10 @@ export class FrostObjects {
         log.debug({ seat, name, error }, "has no such certificate");
       }
     }
-    await this.#inTurn(kind, generation, turn, signal, done);
+    await this.#staggered(kind, generation, headNumber, signal, done);
   }
 
-  async #signRoots(turn: number, signal: AbortSignal): Promise<void> {
+  async #signRoots(headNumber: number, signal: AbortSignal): Promise<void> {
     const { roots, committee } = this.#options;
     const { generation } = committee;
     if (roots === undefined) return;
@@ -328,19 +339,19 @@ export class FrostObjects {
       return wanted === undefined || this.#has("firstAuthority", wanted);
     };
     const hasHistory = (): boolean => roots.isSigned(generation);
-    if (!hasFirst()) await this.#inTurn(FROST_KIND.firstAuthority, generation, turn, signal, hasFirst);
-    if (!hasHistory()) await this.#inTurn(FROST_KIND.rootHistory, generation, turn, signal, hasHistory);
+    if (!hasFirst()) await this.#staggered(FROST_KIND.firstAuthority, generation, headNumber, signal, hasFirst);
+    if (!hasHistory()) await this.#staggered(FROST_KIND.rootHistory, generation, headNumber, signal, hasHistory);
   }
 
-  async #inTurn(
+  async #staggered(
     kind: ResultKind,
     number: number,
-    turn: number,
+    headNumber: number,
     signal: AbortSignal,
     done: () => boolean,
   ): Promise<void> {
     const work = async (): Promise<void> => {
-      this.#leading = turn;
+      this.#leading = headNumber;
       const { peers } = this.#options;
       const signature = await this.#collect(kind, number, signal);
       await this.take({ kind, number, signature });
@@ -349,7 +360,7 @@ export class FrostObjects {
       // The lists follow the head, and must not wait for the timeout of a silent member.
       if (kind !== FROST_KIND.head) await sent;
     };
-    if (this.#leading !== turn) await this.#options.inTurn(turn, signal, done, work);
+    if (this.#leading !== headNumber) await this.#options.staggered(headNumber, signal, done, work);
     else if (!done()) await work();
   }
 

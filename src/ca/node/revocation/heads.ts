@@ -1,7 +1,7 @@
 /**
  * Creates objects due at ticks: heads of the revocation list, checkpoints, the committee list (docs/protocol/ledger.md,
  * section 1.7; docs/protocol/certificates.md, section 1). Each is a function of the finalised chain, so members agree
- * without communication; they vote, and the member whose turn it is collects the Ed25519 signature and posts to the
+ * without communication; they vote, and the first member in the stagger collects the Ed25519 signature and posts to the
  * ledger. If it does not, the next one does.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
@@ -23,9 +23,9 @@ import type { Projection } from "../../../ledger/projection.js";
 import type { TransactionSender } from "../../../ledger/sender.js";
 import type { LedgerSource } from "../../../ledger/source.js";
 import { type DueHead, TickClock, type TickParameters, headTimes, tickAt } from "../../../ledger/ticks.js";
-import { POSTING_TURN, type PostEvery } from "../../../committee/client/running-costs.js";
+import { POSTING_STAGGER, type PostEvery } from "../../../committee/client/running-costs.js";
 import { VOTE_KIND } from "../../../committee/core/member-messages.js";
-import { placeInTurn } from "../../../committee/core/turns.js";
+import { staggerPosition } from "../../../committee/core/stagger.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import { writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { Logger } from "../../../base/runtime/log.js";
@@ -47,8 +47,8 @@ import { isDailyCheckpoint, isHeadNeeded } from "./posting.js";
 import { RevocationFiles } from "./revocation-files.js";
 import type { X509Files } from "./x509-files.js";
 
-/** Minimum milliseconds between the turns of two members. */
-const TURN_MILLISECONDS = 1_000 * POSTING_TURN.seconds;
+/** Minimum milliseconds between the attempts of two members. */
+const STAGGER_MILLISECONDS = 1_000 * POSTING_STAGGER.seconds;
 
 export interface HeadMakerOptions extends Pick<
   FrostObjectsOptions,
@@ -120,7 +120,7 @@ export class HeadMaker {
       ...options,
       lists,
       trust: this.trust,
-      inTurn: (number, signal, done, work) => this.#inTurn(number, signal, done, work),
+      staggered: (number, signal, done, work) => this.#staggered(number, signal, done, work),
     });
   }
 
@@ -230,16 +230,16 @@ export class HeadMaker {
     return { number, root: tree.root(), words: tree.words, blockNumber, ...headTimes(this.#ticks.parameters, number) };
   }
 
-  /** Executes `work` when this member's turn comes, unless it is done by then. */
-  async #inTurn(
+  /** Executes `work` after this member's stagger delay, unless it is done by then. */
+  async #staggered(
     number: number,
     signal: AbortSignal,
     done: () => boolean,
     work: () => Promise<void>,
-    milliseconds = TURN_MILLISECONDS,
+    milliseconds = STAGGER_MILLISECONDS,
   ): Promise<void> {
     const { committee, signer, clock } = this.#options;
-    await clock.sleep(placeInTurn(signer.seat, number, committee.quorum.n) * milliseconds, signal);
+    await clock.sleep(staggerPosition(signer.seat, number, committee.quorum.n) * milliseconds, signal);
     if (!done()) await work();
   }
 
@@ -247,7 +247,7 @@ export class HeadMaker {
     const { projection } = this.#options;
     const isPosted = (): boolean => (projection.latestHead?.number ?? 0n) >= BigInt(head.number);
     const post = () => this.#send("post a revocation head", "postHead", [head, signatureStruct(bls)], signal);
-    await this.#inTurn(head.number, signal, isPosted, post, await this.#postingTurn(head.blockNumber));
+    await this.#staggered(head.number, signal, isPosted, post, await this.#postingStagger(head.blockNumber));
   }
 
   async #makeCheckpoint(
@@ -264,14 +264,14 @@ export class HeadMaker {
     const isPosted = (): boolean => (projection.latestCheckpoint?.number ?? 0n) >= BigInt(number);
     const post = () =>
       this.#send("post a checkpoint", "postCheckpoint", [checkpoint, signatureStruct(signature)], signal);
-    await this.#inTurn(number, signal, isPosted, post, await this.#postingTurn(blockNumber));
+    await this.#staggered(number, signal, isPosted, post, await this.#postingStagger(blockNumber));
   }
 
-  /** Returns the delay between members' turns to post, from the mean block interval since the genesis. */
-  async #postingTurn(blockNumber: number): Promise<number> {
+  /** Returns the delay between members' attempts to post, from the mean block interval since the genesis. */
+  async #postingStagger(blockNumber: number): Promise<number> {
     const { source, projection, start } = this.#options;
     const { timestamp } = await source.knownBlock(blockNumber);
-    return postingTurn(timestamp - start, blockNumber - (projection.genesis?.blockNumber ?? 0));
+    return postingStagger(timestamp - start, blockNumber - (projection.genesis?.blockNumber ?? 0));
   }
 
   async #send(
@@ -316,11 +316,13 @@ export class HeadMaker {
 }
 
 /**
- * Returns the milliseconds between the turns of members for a transaction. A member that sends while another one's
+ * Returns the milliseconds between members' attempts at a transaction. A member that sends while another one's
  * transaction is pending pays for one that the contract refuses.
  */
-export function postingTurn(seconds: number, blocks: number): number {
-  return blocks > 0 ? Math.max(TURN_MILLISECONDS, (POSTING_TURN.blocks * 1_000 * seconds) / blocks) : TURN_MILLISECONDS;
+export function postingStagger(seconds: number, blocks: number): number {
+  return blocks > 0
+    ? Math.max(STAGGER_MILLISECONDS, (POSTING_STAGGER.blocks * 1_000 * seconds) / blocks)
+    : STAGGER_MILLISECONDS;
 }
 
 /**

@@ -19,7 +19,7 @@ import {
   type MemberHost,
   type Peers,
   type ValidatorModule,
-  Turns,
+  Stagger,
 } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";
 import { MAXIMUM_WORDS, WORDS_AT_ONCE, revocationDigest } from "../../core/revocation.js";
@@ -29,8 +29,8 @@ import { type Lacking, SEEN_REVOCATIONS_FILE, SeenRevocations, devicesOf } from 
 /** CRLReason `unspecified`. */
 const REASON = 0;
 const LIFETIME_SECONDS = 1_800;
-/** The delay in seconds between two members' turns, and between a member's retries. */
-const TURN_SECONDS = 4;
+/** The delay in seconds between two members' attempts, and between a member's retries. */
+const STAGGER_SECONDS = 4;
 const REQUEST_BYTES = 32_768;
 /** Maximum number of devices listed per category: `briefly` in a refusal, `fully` in the log and the health report. */
 const NAMED = { briefly: 8, fully: 10_000 } as const;
@@ -114,7 +114,7 @@ export async function openLostRevocations(host: LostRevocationsHost): Promise<Lo
 class Repeater {
   readonly #host: LostRevocationsHost;
   readonly #lacking: () => Lacking;
-  readonly #turns = new Turns(TURN_SECONDS);
+  readonly #stagger = new Stagger(STAGGER_SECONDS);
   /** The earliest finalised block number and time for the next attempt. */
   #next = { number: 0, timestamp: 0 };
 
@@ -148,13 +148,13 @@ class Repeater {
 
   advance(finalised: FinalisedBlock): void {
     const { committee, signer, projection } = this.#host.signingStatus;
-    if (projection.disabledKeys !== undefined) return this.#turns.rest();
+    if (projection.disabledKeys !== undefined) return this.#stagger.rest();
     const words = this.#lacking().words.filter(({ revoked }) => revoked !== 0n);
-    if (words.length === 0 || committee === undefined || signer === undefined) return this.#turns.rest();
-    if (!this.#turns.hasCome("repeat", signer.seat - 1, finalised.timestamp)) return;
+    if (words.length === 0 || committee === undefined || signer === undefined) return this.#stagger.rest();
+    if (!this.#stagger.isDue("repeat", signer.seat - 1, finalised.timestamp)) return;
     if (finalised.number < this.#next.number || finalised.timestamp < this.#next.timestamp) return;
     const entries = words.slice(0, WORDS_AT_ONCE).map(({ word, revoked }) => ({ word, mask: toBytes(revoked, 32) }));
-    this.#next = { number: Infinity, timestamp: finalised.timestamp + TURN_SECONDS };
+    this.#next = { number: Infinity, timestamp: finalised.timestamp + STAGGER_SECONDS };
     void this.#repeat(committee, signer.seat, entries)
       .catch((error: unknown) => (this.#host.log.warn({ error }, "the lost revocations could not be resubmitted"), 0))
       .then((number) => (this.#next = { ...this.#next, number }));

@@ -117,7 +117,7 @@ export class CeremonyMember {
   /**
    * Returns the state to store and the effects to execute at `now` (Unix time in seconds, the ledger's clock).
    * @throws CeremonyError `keys-changed` if a resharing would change the group keys: then nothing is acknowledged. Once
-   *   it is this member's turn to advance the ceremony, that effect is returned instead of any error
+   *   this member is due to advance the ceremony, that effect is returned instead of any error
    */
   step(now: number): CeremonyStep {
     // The stored state belongs to a later attempt, whose events have not been read yet.
@@ -274,17 +274,17 @@ export class CeremonyMember {
   }
 
   /**
-   * Returns the call for the next phase after the deadline, or when all members have acted. Members take turns so that
+   * Returns the call for the next phase after the deadline, or when all members have acted. Members stagger it so that
    * only one pays.
    */
   #advance(now: number): CeremonyEffect[] {
     const { view } = this;
-    const turn = this.#turn();
-    if (turn === undefined || !["accept", "deal", "complain", "acknowledge"].includes(view.phase)) return [];
+    const position = this.#staggerPosition();
+    if (position === undefined || !["accept", "deal", "complain", "acknowledge"].includes(view.phase)) return [];
     // A disqualified dealing voids earlier acknowledgements, so "everybody has acted" can become false again.
     if (!this.#everybodyActed() || this.#allActed?.deadline !== view.deadline) this.#allActed = undefined;
     if (this.#everybodyActed()) this.#allActed ??= { deadline: view.deadline, since: now };
-    const wait = turn * (this.#setup.advanceDelay ?? 10);
+    const wait = position * (this.#setup.advanceDelay ?? 10);
     const due = now > view.deadline + wait || (this.#allActed !== undefined && now >= this.#allActed.since + wait);
     return due ? [{ name: "advance", ceremony: view.ceremony }] : [];
   }
@@ -304,11 +304,11 @@ export class CeremonyMember {
   }
 
   /**
-   * Returns 0 for the member whose turn it is to advance, 1 for the next, and so on; each attempt begins with another
+   * Returns 0 for the member that is first to advance, 1 for the next, and so on; each attempt begins with another
    * member. In a resharing, members of the committee in office alternate with the new ones: an unavailable new
    * committee must not stop the ceremony.
    */
-  #turn(): number | undefined {
+  #staggerPosition(): number | undefined {
     const receivers = (this.view.phase === "accept" ? this.view.invited : this.view.seated).filter(
       (account) => account !== undefined,
     );

@@ -1,6 +1,6 @@
 /**
  * Measures the candidates once an epoch (docs/protocol/committee.md, section 3). While in office, this member probes
- * them and posts its report to the ledger by commit and reveal. Members take turns to send the round's remaining
+ * them and posts its report to the ledger by commit and reveal. Members stagger the round's remaining
  * transactions, during and after the epoch. A report is stored before its commitment is sent, so that it can be
  * revealed after a restart. Rotations do not wait for measurements, and a failed round changes nothing.
  */
@@ -44,7 +44,7 @@ import { type ProbeMetrics, Probing } from "./probing.js";
 import type { RepeatedSender } from "../chain/repeated-sender.js";
 import { roundFacts } from "./round-facts.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
-import { Turns, turnOf } from "../chain/turns.js";
+import { Stagger, staggerPositionOf } from "../chain/stagger.js";
 
 const PURPOSE = "measurement report";
 
@@ -61,8 +61,8 @@ export interface MeasuringOptions {
   readonly office: () => Pick<InOfficeParts, "participation"> | undefined;
   /** Candidates that are not attested get the lowest classes. */
   readonly isEligible: IsEligible;
-  /** Seconds between the turns of members. */
-  readonly turnSeconds: number;
+  /** Seconds between the attempts of members. */
+  readonly staggerSeconds: number;
   readonly metrics: ProbeMetrics;
   readonly clock: Clock;
   readonly log: Logger;
@@ -80,7 +80,7 @@ interface Term {
 
 export class MeasuringRunner {
   readonly #options: MeasuringOptions;
-  readonly #turns: Turns;
+  readonly #stagger: Stagger;
   #office: Office | undefined;
   #term: Term | undefined;
   /** The last epoch whose round is complete. */
@@ -88,7 +88,7 @@ export class MeasuringRunner {
 
   constructor(options: MeasuringOptions) {
     this.#options = options;
-    this.#turns = new Turns(options.turnSeconds);
+    this.#stagger = new Stagger(options.staggerSeconds);
   }
 
   /** Executes the steps that a new finalised block makes due. Probes and transactions continue in the background. */
@@ -212,13 +212,13 @@ export class MeasuringRunner {
       const step = this.#due(of, now, undefined);
       if (step === undefined && round.result !== undefined) this.#end(round);
       if (step !== "settle" && step !== "credit" && step !== "allot") continue;
-      const turn = turnOf(projection, office, calls.address);
-      if (turn === undefined || !this.#turns.hasCome(`${epoch} ${step}`, turn, finalised.timestamp)) return;
+      const position = staggerPositionOf(projection, office, calls.address);
+      if (position === undefined || !this.#stagger.isDue(`${epoch} ${step}`, position, finalised.timestamp)) return;
       const { contract, action } = SHARED[step];
       this.#send(epoch, contract, step, action, [epoch, [...of.committee]], finalised);
       return;
     }
-    this.#turns.rest();
+    this.#stagger.rest();
   }
 
   #end({ epoch, reports, result }: Round): void {

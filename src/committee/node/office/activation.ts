@@ -5,7 +5,7 @@ import { publicKeyStruct, signatureStruct } from "../../../ledger/points.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { VOTE_KIND } from "../../core/member-messages.js";
 import type { CeremonyEffect } from "../../core/ceremony/effects.js";
-import { placeInTurn } from "../../core/turns.js";
+import { staggerPosition } from "../../core/stagger.js";
 import type { Clock } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import type { Committee } from "./committee.js";
@@ -34,8 +34,8 @@ export interface ActivatingOptions {
   readonly bls: Bls;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Seconds between the turns of members. */
-  readonly turnSeconds: number;
+  /** Seconds between the attempts of members. */
+  readonly staggerSeconds: number;
 }
 
 export interface ActivationCall {
@@ -50,7 +50,8 @@ export class Activating {
   readonly voting: Voting;
   readonly #options: ActivatingOptions;
   /**
-   * Number of occupied seats. Empty seats come last and get no turn, since waiting for them could outlast the phase.
+   * Number of occupied seats. Empty seats come last and get no position, since waiting for them could outlast the
+   * phase.
    */
   readonly #members: number;
   readonly #stop = new AbortController();
@@ -85,7 +86,7 @@ export class Activating {
       });
   }
 
-  /** Returns the activating call if it is this member's turn to send it. */
+  /** Returns the activating call once this member's stagger delay is over. */
   due(effect: ActivationEffect, now: number): ActivationCall | undefined {
     if (this.#signature === undefined || !effect.ready) return undefined;
     const { succession } = this.#options;
@@ -94,8 +95,8 @@ export class Activating {
       return undefined;
     }
     this.#readySince ??= now;
-    const turn = placeInTurn(effect.receiver, effect.attempt, this.#members);
-    if (now < this.#readySince + turn * this.#options.turnSeconds) return undefined;
+    const position = staggerPosition(effect.receiver, effect.attempt, this.#members);
+    if (now < this.#readySince + position * this.#options.staggerSeconds) return undefined;
     const outcome = {
       verificationRoot: effect.verificationRoot,
       blsKey: publicKeyStruct(effect.outcome.bls),

@@ -33,8 +33,8 @@ export interface ArchiveOptions {
   readonly folder: string;
   /** Account of this member. */
   readonly account: string;
-  /** Seconds between the turns of members that advance a ceremony. */
-  readonly turnSeconds: number;
+  /** Seconds between the attempts of members that advance a ceremony. */
+  readonly staggerSeconds: number;
 }
 
 export interface Replayed {
@@ -121,7 +121,7 @@ export class CeremonyArchive {
   }
 
   async #begin(id: bigint): Promise<Replayed> {
-    const { context, signingStatus, sealer, account, turnSeconds } = this.#options;
+    const { context, signingStatus, sealer, account, staggerSeconds } = this.#options;
     const bytes = await sealer.readIfPresent(this.#path(id), purpose(id));
     const stored = bytes === undefined ? undefined : decodeState(bytes);
     bytes?.fill(0);
@@ -143,7 +143,7 @@ export class CeremonyArchive {
         ...(incumbents === undefined ? {} : { incumbents }),
         sumsDealings: await this.#sumsDealings(id),
         random: (length) => randomBytes(length),
-        advanceDelay: turnSeconds,
+        advanceDelay: staggerSeconds,
       },
       stored,
     );

@@ -33,7 +33,7 @@ import { Signer } from "../signing/signer.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
 import type { VoteRecord, Voting } from "../signing/voting.js";
 import { successionDigest } from "../../core/succession.js";
-import { TURN_SECONDS } from "../../core/turns.js";
+import { STAGGER_SECONDS } from "../../core/stagger.js";
 
 export interface CeremonyOptions {
   readonly context: MeshContext;
@@ -84,7 +84,7 @@ export class CeremonyRunner {
       sealer,
       folder,
       account,
-      turnSeconds: TURN_SECONDS,
+      staggerSeconds: STAGGER_SECONDS,
     });
     this.calls = new RepeatedSender(sender, log);
     this.#phases = new PhaseWatch(options.clock, log);
@@ -215,7 +215,9 @@ export class CeremonyRunner {
     if (this.#repaired === repaired) this.#repaired = undefined;
   }
 
-  /** Starts the key generation once the first committee is registered. Members take turns, so that only one pays. */
+  /**
+   * Starts the key generation once the first committee is registered. Members stagger the call, so that only one pays.
+   */
   async #startFirst(finalised: FinalisedBlock): Promise<void> {
     const { signingStatus, context, source } = this.#options;
     const { genesis } = signingStatus.projection;
@@ -234,8 +236,8 @@ export class CeremonyRunner {
     if (!canStartKeyGeneration(first)) return;
     const active = members.filter(({ state }) => state === "active");
     this.#enoughSince ??= finalised.timestamp;
-    const turn = active.findIndex(({ account }) => account.toLowerCase() === this.calls.address.toLowerCase());
-    if (turn < 0 || finalised.timestamp < this.#enoughSince + turn * TURN_SECONDS) return;
+    const position = active.findIndex(({ account }) => account.toLowerCase() === this.calls.address.toLowerCase());
+    if (position < 0 || finalised.timestamp < this.#enoughSince + position * STAGGER_SECONDS) return;
     const action = "start the key generation";
     const data = INTERFACES.ceremony.encodeFunctionData("startKeyGeneration");
     this.calls.send({ to: context.addresses.ceremony, data, action, name: action }, finalised);
@@ -298,7 +300,7 @@ export class CeremonyRunner {
         bls,
         clock,
         log,
-        turnSeconds: TURN_SECONDS,
+        staggerSeconds: STAGGER_SECONDS,
       };
       this.#activating = new Activating(effect, committee, signer, options);
     }

@@ -1,7 +1,7 @@
 /**
  * A move copies the ledger's data to the successor, but the former contracts can still change afterwards, for example
  * by a revocation. This file copies those late changes, during the move and for some time after it
- * (docs/protocol/ledger.md, section 1.9). Members take turns, so that one pays, or t where a change needs as
+ * (docs/protocol/ledger.md, section 1.9). Members stagger their calls, so that one pays, or t where a change needs as
  * many confirmations.
  */
 import type { Provider } from "ethers";
@@ -15,11 +15,11 @@ import { LedgerError } from "../../../ledger/errors.js";
 import type { Projection } from "../../../ledger/projection.js";
 import type { TransactionSender } from "../../../ledger/sender.js";
 import type { Logger } from "../../../base/runtime/log.js";
-import { Turns, turnOf } from "../chain/turns.js";
+import { Stagger, staggerPositionOf } from "../chain/stagger.js";
 import type { BlockPosition } from "../chain/repeated-sender.js";
 
-/** Ledger time between the turns of two members: enough for the first one's transactions. */
-export const COPY_TURN_SECONDS = 60;
+/** Ledger time between the attempts of two members: enough for the first one's transactions. */
+export const COPY_STAGGER_SECONDS = 60;
 /**
  * Gas budget for copying each kind of record, once before the move and once after it. A limit is needed because
  * registrars can cause unlimited changes. Each kind has its own budget, since one cheap transaction can register any
@@ -52,8 +52,8 @@ export interface LateCopyingOptions {
 export class LateCopying {
   readonly #options: LateCopyingOptions;
   readonly #records: LateRecords;
-  readonly #turns = new Turns(COPY_TURN_SECONDS);
-  readonly #confirmingTurns = new Turns(COPY_TURN_SECONDS);
+  readonly #stagger = new Stagger(COPY_STAGGER_SECONDS);
+  readonly #confirmingStagger = new Stagger(COPY_STAGGER_SECONDS);
   readonly #spent = new Map<string, bigint>();
   readonly #warned = new Set<string>();
 
@@ -62,30 +62,30 @@ export class LateCopying {
     this.#records = new LateRecords({ ...options, state: async () => options.projection });
   }
 
-  /** Copies the missing records if it is this member's turn. @throws LedgerError */
+  /** Copies the missing records once this member's stagger delay is over. @throws LedgerError */
   async step(finalised: BlockPosition): Promise<void> {
     const { projection, provider, sender, next } = this.#options;
     const { office } = projection;
-    const turn = office && turnOf(projection, office, sender.address);
-    if (office === undefined || turn === undefined) return;
+    const position = office && staggerPositionOf(projection, office, sender.address);
+    if (office === undefined || position === undefined) return;
     const { isMoved, calls, unconfirmed, lost } = await this.#records.differences(finalised.number);
     for (const text of lost) this.#warnOnce(`lost by the move: ${text}`);
-    await this.#sendInTurn(calls, isMoved, this.#turns, turn, finalised);
+    await this.#sendStaggered(calls, isMoved, this.#stagger, position, finalised);
     const contracts = contractsAt(next, provider);
     // The contracts take no confirmation while the group keys are disabled.
     const isDue = unconfirmed.length > 0 && projection.disabledKeys === undefined;
     const seat = isDue ? await contracts.groupKeys.seatOf(sender.address) : 0n;
     const confirmations = seat === 0n ? [] : await confirmationCalls(contracts, next, unconfirmed, seat);
     // The first t members confirm at once.
-    const confirmingTurn = Math.max(0, turn + 1 - quorumOf(office.committee.length).t);
-    await this.#sendInTurn(confirmations, isMoved, this.#confirmingTurns, confirmingTurn, finalised);
+    const confirmingPosition = Math.max(0, position + 1 - quorumOf(office.committee.length).t);
+    await this.#sendStaggered(confirmations, isMoved, this.#confirmingStagger, confirmingPosition, finalised);
   }
 
-  async #sendInTurn(
+  async #sendStaggered(
     calls: readonly LateCall[],
     isMoved: boolean,
-    turns: Turns,
-    turn: number,
+    stagger: Stagger,
+    position: number,
     { timestamp }: BlockPosition,
   ): Promise<void> {
     const { sender, log, gasLimit = GAS_LIMIT } = this.#options;
@@ -97,8 +97,8 @@ export class LateCopying {
       );
       return false;
     };
-    if (!calls.some(isAffordable)) return turns.rest();
-    if (!turns.hasCome("copy", turn, timestamp)) return;
+    if (!calls.some(isAffordable)) return stagger.rest();
+    if (!stagger.isDue("copy", position, timestamp)) return;
     for (const call of calls) {
       if (!isAffordable(call)) continue;
       const { to, data, action, kind } = call;
@@ -114,7 +114,7 @@ export class LateCopying {
       this.#spent.set(budgetOf(call), (this.#spent.get(budgetOf(call)) ?? 0n) + gasUsed);
       log.info({ action, transactionHash, gasUsed: gasUsed.toString() }, "sent");
     }
-    turns.rest();
+    stagger.rest();
   }
 
   #warnOnce(text: string): void {

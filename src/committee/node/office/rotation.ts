@@ -1,8 +1,8 @@
 /**
  * Changes the committee at the end of its epoch (docs/protocol/committee.md, section 2): members update the weights,
  * freeze them, sign the beacon, start the handover, and end the following probation, or put the previous committee back
- * into office. Any account may send each of these transactions; members take turns, so that only one pays and no single
- * member is required.
+ * into office. Any account may send each of these transactions; members stagger them, so that only one pays and no
+ * single member is required.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { blockTime } from "../../../ledger/block-time.js";
@@ -20,7 +20,7 @@ import type { MeshContext } from "../mesh-context.js";
 import { isPausedByMove } from "./move-pause.js";
 import type { RepeatedSender } from "../chain/repeated-sender.js";
 import type { FinalisedBlock, SigningStatus } from "../signing-status.js";
-import { Turns, turnOf } from "../chain/turns.js";
+import { Stagger, staggerPositionOf } from "../chain/stagger.js";
 import type { Voting } from "../signing/voting.js";
 
 /** Weights updated in one transaction. */
@@ -35,8 +35,8 @@ export interface RotationOptions {
   readonly calls: RepeatedSender;
   /** Votes of the committee in office, if this member is in it. */
   readonly voting: () => Voting | undefined;
-  /** Seconds between the turns of members. */
-  readonly turnSeconds: number;
+  /** Seconds between the attempts of members. */
+  readonly staggerSeconds: number;
   /** While this returns true, this member ends the epoch only on request. Any other account still can. */
   readonly isEpochHeld: () => boolean;
   /** Reads the rules of the contracts in use. */
@@ -71,11 +71,11 @@ export class RotationRunner {
   readonly #options: RotationOptions;
   #beacon: BeaconVote | undefined;
   #term: Term | undefined;
-  readonly #turns: Turns;
+  readonly #stagger: Stagger;
 
   constructor(options: RotationOptions) {
     this.#options = options;
-    this.#turns = new Turns(options.turnSeconds);
+    this.#stagger = new Stagger(options.staggerSeconds);
   }
 
   /** Executes the steps that a new finalised block makes due. Transactions and votes continue in the background. */
@@ -90,19 +90,19 @@ export class RotationRunner {
     const { calls, context } = this.#options;
     // No epoch ends while the mesh moves: the committee in office continues at the next contracts.
     if (rotationPhase(projection) !== "probation" && (await isPausedByMove(this.#options, finalised))) {
-      this.#turns.rest();
+      this.#stagger.rest();
       return;
     }
     this.#voteOnBeacon(projection);
     const due = this.#due(projection, this.#term, finalised);
     const isProbation = rotationPhase(projection) === "probation";
-    const turn = due === undefined ? undefined : turnOf(projection, office, calls.address, isProbation);
-    if (due === undefined || turn === undefined) {
-      this.#turns.rest();
+    const position = due === undefined ? undefined : staggerPositionOf(projection, office, calls.address, isProbation);
+    if (due === undefined || position === undefined) {
+      this.#stagger.rest();
       return;
     }
     const name = `${office.epoch} ${due.name}`;
-    if (!this.#turns.hasCome(name, turn, finalised.timestamp)) return;
+    if (!this.#stagger.isDue(name, position, finalised.timestamp)) return;
     const data = INTERFACES[due.contract].encodeFunctionData(due.name, due.values as unknown[]);
     const { action, variableGas } = due;
     calls.send({ to: context.addresses[due.contract], data, action, name, variableGas }, finalised);
@@ -164,7 +164,7 @@ export class RotationRunner {
     const urgent = completesWeights ? [] : unweighted;
     const ranks = now < end && isMeasuring(projection) ? urgent : stale;
     // Stop refreshing one phase after the epoch's end, so that a candidate cannot delay rotation by changing its weight.
-    // If weights are lacking, take turns with the freeze: a paused freeze skips the candidates that it has passed, and
+    // If weights are lacking, alternate with the freeze: a paused freeze skips the candidates that it has passed, and
     // the ration for updates may be used up.
     const phasesLate = Math.floor((now - end) / Number(phaseSeconds));
     if (ranks.length > 0 && (!canFreeze || phasesLate < 1 || (lacking > 0 && phasesLate % 2 === 0))) {

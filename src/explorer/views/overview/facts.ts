@@ -9,7 +9,7 @@ import type { Deadline } from "../../../base/statements/deadlines.js";
 import { NAMED_SUCCESSOR, readMeta } from "../../schema.js";
 import { type RunningMesh, postingInterval } from "../../../committee/client/running-costs.js";
 import type { NodeCount } from "../../../committee/core/margin.js";
-import { placeInTurn } from "../../../committee/core/turns.js";
+import { staggerPosition } from "../../../committee/core/stagger.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import type { Database } from "../../database.js";
 import type { IssuerState, Report } from "../../health-reader.js";
@@ -61,10 +61,10 @@ export interface SeatFacts extends Omit<Seat, "silent" | "isDown"> {
   /** The last deadline that it missed in the newest ceremonies, seconds since 1970. */
   readonly missed?: { readonly words: string; readonly time: number };
   /**
-   * Members post revocation heads in turn. This counts how often, since this member's last transaction, another one had
-   * to post in its turn.
+   * Members stagger their posts of revocation heads. This counts how often, since this member's last transaction,
+   * another one had to post a head for which it was first.
    */
-  readonly missedTurns: number;
+  readonly missedPosts: number;
 }
 
 export interface OfficeFacts extends Omit<NonNullable<Overview["office"]>, "seats"> {
@@ -132,7 +132,7 @@ export interface Facts {
 
 /** Eligible candidates are counted only up to this number, which exceeds the seats of any committee. */
 const COUNTED = 64;
-/** Number of recent heads to examine: two turns for each member of the largest committee. */
+/** Number of recent heads to examine: two for each member of the largest committee. */
 const HEADS = 64;
 
 const SUCCESSOR = v.object({
@@ -322,7 +322,7 @@ function seatOf(
   { minimum, missed, heads, outages }: Evidence & { readonly minimum: bigint },
 ): SeatFacts {
   const row = validatorNow(database, account);
-  const base = { seat, account, missedTurns: 0 };
+  const base = { seat, account, missedPosts: 0 };
   if (isNobody(account) || row === undefined) return { ...base, endpoint: "", scope: "", sound: false, words: "empty" };
   const { endpoint, scope, state } = row;
   const sound = isEligible(database, row, minimum);
@@ -338,7 +338,7 @@ function seatOf(
     scope,
     sound,
     words,
-    missedTurns: heads.filter((head) => isLater(head) && placeInTurn(seat, head.number, seats) === 0).length,
+    missedPosts: heads.filter((head) => isLater(head) && staggerPosition(seat, head.number, seats) === 0).length,
     ...(last === undefined ? {} : { seen: seenIn(last) }),
     ...(duty === undefined ? {} : { missed: duty }),
     ...(outage === undefined ? {} : { outage }),

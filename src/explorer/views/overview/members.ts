@@ -8,19 +8,19 @@ import type { Finding, Level, Seat } from "./view.js";
 import { LATE_SECONDS, capital, isNobody, listed, membersNamed, span } from "../../wording.js";
 
 /**
- * Number of missed turns to post a revocation head after which a member counts as silent. A single one may only mean
+ * Number of missed posts of a revocation head after which a member counts as silent. A single one may only mean
  * that another member was faster.
  */
-const MISSED_TURNS = 2;
+const MISSED_POSTS = 2;
 
-function silenceOf({ seen, missed, missedTurns }: SeatFacts): string | undefined {
+function silenceOf({ seen, missed, missedPosts }: SeatFacts): string | undefined {
   if (missed !== undefined && (seen?.source.time ?? 0) < missed.time) return missed.words;
-  return missedTurns < MISSED_TURNS ? undefined : `did not post ${missedTurns} heads in its turn`;
+  return missedPosts < MISSED_POSTS ? undefined : `did not post ${missedPosts} heads for which it was first`;
 }
 
 export function seatsOf({ seats }: OfficeFacts): Seat[] {
   return seats.map((one) => {
-    const { missed: _, missedTurns: __, outage, ...seat } = one;
+    const { missed: _, missedPosts: __, outage, ...seat } = one;
     // Do not flag a member whose only problem is that it cannot reach a quorum.
     if (seat.condition?.cause === "quorum") return seat;
     if (outage !== undefined) return { ...seat, silent: outage.words, ...(!outage.isWaiting && { isDown: true }) };

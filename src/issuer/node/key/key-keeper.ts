@@ -1,13 +1,13 @@
 /**
  * Keeps the P-256 issuer's keys with the committee in office (docs/protocol/issuer.md, section 3). To sign, a member
  * needs a share and the matching issuer record, which is the committee's signed description of that sharing. Members
- * that lack either take turns to lead a key generation or a handover; such an attempt is called a proposal here. The
- * keeper writes nothing to the ledger, so no rotation waits for it.
+ * that lack either stagger their attempts to lead a key generation or a handover; such an attempt is called a proposal
+ * here. The keeper writes nothing to the ledger, so no rotation waits for it.
  */
 import { versionForNewKey } from "../../../base/compat/summed-keys.js";
 import { when } from "../../../base/statements/time.js";
-import { placeInTurn } from "../../../committee/core/turns.js";
-import { Turns } from "../../../committee/node/published.js";
+import { staggerPosition } from "../../../committee/core/stagger.js";
+import { Stagger } from "../../../committee/node/published.js";
 import type { IssuerKeyState, IssuerKeyStatus, IssuerStatus } from "../signing.js";
 import { openAdmission } from "./errors.js";
 import type { KeyFiles } from "./key-files.js";
@@ -18,30 +18,32 @@ export interface KeyKeeperOptions extends ProposingOptions {
   readonly files: KeyFiles;
 }
 
-/** Seconds between the turns of two members. */
-export const TURN_SECONDS = 3;
+/** Seconds between the attempts of two members. */
+export const STAGGER_SECONDS = 3;
 /**
  * A member postpones its own proposal while another member's is running, because on busy machines concurrent proposals
- * slow each other down. Turns restart `afterStep` seconds after that proposal's last step. `atMost` limits the delay,
- * so that a dishonest proposer cannot stall the others.
+ * slow each other down. The stagger restarts `afterStep` seconds after that proposal's last step. `atMost` limits the
+ * delay, so that a dishonest proposer cannot stall the others.
  */
 export const YIELD_SECONDS = { afterStep: 6, atMost: 20 } as const;
 /** Longest pause in seconds between a member's attempts, or between a former member's requests for records. */
 export const LONGEST_PAUSE = 300;
-/** Seconds after which a missing share is reported: all turns of the largest committee, and one more attempt. */
+/**
+ * Seconds after which a missing share is reported: the whole stagger of the largest committee, and one more attempt.
+ */
 export const LATE_SECONDS = 120;
 
 /** This validator's work on one issuer number in one term. */
 interface Task {
   readonly office: IssuerTerm;
   /** Schedules this member's attempts; its times are in seconds. */
-  readonly turns: Turns;
+  readonly stagger: Stagger;
   attempts: number;
   running: Promise<void> | undefined;
   /** Time of the last step of another member's proposal in this term. */
   lastStep?: number;
-  /** Time at which the turn for the next attempt came. */
-  turnCame?: number | undefined;
+  /** Time at which the delay for the next attempt ended. */
+  delayEnded?: number | undefined;
   /** Whether a search has found only records whose shares are erased. */
   isLost: boolean;
   /**
@@ -159,19 +161,19 @@ export class KeyKeeper {
     const task: Task =
       known?.office === office
         ? known
-        : { office, turns: new Turns(1), attempts: 0, running: undefined, isLost: known?.isLost ?? false };
+        : { office, stagger: new Stagger(1), attempts: 0, running: undefined, isLost: known?.isLost ?? false };
     this.#tasks.set(number, task);
     if (task.running !== undefined) return;
     const due = this.#dueOf(task, number);
-    if (due === undefined) return task.turns.rest();
+    if (due === undefined) return task.stagger.rest();
     const pause = Math.min(2 ** task.attempts, LONGEST_PAUSE);
-    if (!task.turns.hasCome(String(task.attempts), pause + due.place * TURN_SECONDS, nowSeconds())) return;
+    if (!task.stagger.isDue(String(task.attempts), pause + due.position * STAGGER_SECONDS, nowSeconds())) return;
     const until = Math.min(
-      (task.lastStep ?? -Infinity) + YIELD_SECONDS.afterStep + due.place * TURN_SECONDS,
-      (task.turnCame ??= nowSeconds()) + YIELD_SECONDS.atMost,
+      (task.lastStep ?? -Infinity) + YIELD_SECONDS.afterStep + due.position * STAGGER_SECONDS,
+      (task.delayEnded ??= nowSeconds()) + YIELD_SECONDS.atMost,
     );
     if (nowSeconds() < until) return;
-    task.turnCame = undefined;
+    task.delayEnded = undefined;
     task.attempts++;
     task.running = due
       .work()
@@ -181,7 +183,7 @@ export class KeyKeeper {
       .finally(() => (task.running = undefined));
   }
 
-  #dueOf(task: Task, number: number): { readonly place: number; work(): Promise<void> } | undefined {
+  #dueOf(task: Task, number: number): { readonly position: number; work(): Promise<void> } | undefined {
     const { lifecycle, files, signingStatus } = this.#options;
     const { office } = task;
     const maySign =
@@ -189,14 +191,14 @@ export class KeyKeeper {
     if (office.seat !== undefined && maySign) {
       if (this.#isServed(task, number)) return undefined;
       return {
-        place: placeInTurn(office.seat, office.epoch + number, office.sharing.n),
+        position: staggerPosition(office.seat, office.epoch + number, office.sharing.n),
         work: () => this.#obtain(task, number),
       };
     }
     // A former member keeps its share until an issuer record proves that the current committee has received the key.
     const isKnown = lifecycle.records(number)[0]?.epoch === office.epoch;
     if (isKnown || !files.shares().some(({ record }) => record.number === number)) return undefined;
-    return { place: 1, work: () => fetchRecords(this.#options, office, number) };
+    return { position: 1, work: () => fetchRecords(this.#options, office, number) };
   }
 
   #isServed({ isShort }: Task, number: number): boolean {

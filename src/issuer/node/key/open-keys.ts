@@ -15,7 +15,7 @@ export interface KeysPart {
   readonly routes: readonly CalledRoute[];
 }
 
-/** Turns and deadlines need a timer: blocks may become final minutes apart. */
+/** Staggers and deadlines need a timer: blocks may become final minutes apart. */
 const STEP_MILLISECONDS = 1_000;
 /** Pause after the keys could not be opened. */
 const RETRY_MILLISECONDS = 30_000;

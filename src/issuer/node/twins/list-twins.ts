@@ -1,6 +1,7 @@
 /**
  * Keeps the CRL twins up to date (docs/protocol/issuer.md, section 5), for both issuers while two overlap. Members
- * take turns: one collects the signature and sends it to the others, and the next member steps in if that fails.
+ * stagger their attempts: one collects the signature and sends it to the others, and the next member steps in if that
+ * fails.
  */
 import { expectToken } from "../../../base/net/server-errors.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
@@ -8,7 +9,7 @@ import { type Clock, pause, steadySeconds } from "../../../base/runtime/clock.js
 import type { Logger } from "../../../base/runtime/log.js";
 import { refused } from "../../../base/statements/errors.js";
 import { FROST_KIND, type FrostResult } from "../../../committee/core/member-messages.js";
-import { placeInTurn } from "../../../committee/core/turns.js";
+import { staggerPosition } from "../../../committee/core/stagger.js";
 import { type Peers, seatOf } from "../../../committee/node/published.js";
 import type { CertifiedIssuer } from "../../core/chain.js";
 import { crlTwinToSign } from "../../core/crl-twin.js";
@@ -33,8 +34,8 @@ import type { ListFiles } from "./list-files.js";
 import { CA_PATH } from "../../../ca/core/paths.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 
-/** Milliseconds between the turns of two members, and after a failure. */
-const TURN_MILLISECONDS = 3_000;
+/** Milliseconds between the attempts of two members, and after a failure. */
+const STAGGER_MILLISECONDS = 3_000;
 /** Seconds without a new twin, while one is due, after which the operator is warned. */
 const OVERDUE_SECONDS = 30;
 /**
@@ -63,13 +64,13 @@ const originalName = (isDelta: boolean) => (isDelta ? "deltaCrl" : "crl");
 export class ListTwins {
   readonly #options: ListTwinsOptions;
   readonly #limit: TokenBuckets;
-  /** Lists for which this member awaits its turn or a signature. */
+  /** Lists for which this member awaits the end of its delay or a signature. */
   readonly #pending = new Set<string>();
   /** For each issuer whose complete CRL lacks its twin: the last twin's number, and when the wait for the next began. */
   #waiting = new Map<number, { readonly last: number; readonly since: number }>();
   /**
    * The last CRL download from each member, for complete and delta CRLs. It limits a member to causing one download for
-   * each revocation head; a failed download can be repeated after `TURN_MILLISECONDS`.
+   * each revocation head; a failed download can be repeated after `STAGGER_MILLISECONDS`.
    */
   readonly #downloads = new Map<string, { readonly number: number; readonly list: Promise<Uint8Array> }>();
 
@@ -95,11 +96,11 @@ export class ListTwins {
         const name = `${issuer} ${isDelta} ${number}`;
         if (number <= twins.numberOf({ issuer, isDelta }) || until <= nowSeconds() || this.#pending.has(name)) continue;
         this.#pending.add(name);
-        this.#signInTurn(issuer, isDelta, number)
+        this.#signStaggered(issuer, isDelta, number)
           .catch(async (error: unknown) => {
             if (signal.aborted) return;
             log.info({ issuer, head: number, isDelta, error }, "the twin of a revocation list was not signed");
-            await clock.sleep(TURN_MILLISECONDS, signal).catch(() => undefined);
+            await clock.sleep(STAGGER_MILLISECONDS, signal).catch(() => undefined);
           })
           .finally(() => this.#pending.delete(name));
       }
@@ -150,11 +151,11 @@ export class ListTwins {
     await twins.put(result, signedByIssuer(tbs, result.signature));
   }
 
-  async #signInTurn(issuer: number, isDelta: boolean, number: number): Promise<void> {
+  async #signStaggered(issuer: number, isDelta: boolean, number: number): Promise<void> {
     const { signingStatus, signing, originals, twins, clock, signal } = this.#options;
     const { committee, signer } = signingStatus.inOffice();
-    const place = placeInTurn(signer.seat, number, committee.quorum.n);
-    if (place > 0) await clock.sleep(place * TURN_MILLISECONDS, signal);
+    const position = staggerPosition(signer.seat, number, committee.quorum.n);
+    if (position > 0) await clock.sleep(position * STAGGER_MILLISECONDS, signal);
     const file = originals.get(originalName(isDelta));
     if (file?.number !== number || number <= twins.numberOf({ issuer, isDelta })) return;
     // A signed list ends with its Ed25519 signature.
@@ -210,7 +211,7 @@ export class ListTwins {
       download = { number, list: peers().get(seat, CA_PATH[originalName(isDelta)], options) };
       this.#downloads.set(name, download);
       download.list.catch(async () => {
-        await pause(TURN_MILLISECONDS, signal, clock);
+        await pause(STAGGER_MILLISECONDS, signal, clock);
         if (this.#downloads.get(name) === download) this.#downloads.delete(name);
       });
     }

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 
 import { Projection } from "../../../../src/ledger/projection.js";
-import { goesToLedger, postingTurn } from "../../../../src/ca/node/revocation/heads.js";
+import { goesToLedger, postingStagger } from "../../../../src/ca/node/revocation/heads.js";
 import { applierTo } from "../../../ledger/support/events.js";
 
 const TICKS = { tickSeconds: 2, headSeconds: 10 } as const;
@@ -45,11 +45,11 @@ describe("posting revocation heads to the ledger", () => {
   });
 });
 
-describe("turns for posting", () => {
-  it("spaces the members' turns to post by two blocks, and by at least three seconds", () => {
+describe("the stagger for posting", () => {
+  it("spaces the members' attempts to post by two blocks, and by at least three seconds", () => {
     // A local chain, Ethereum with some empty slots, and a mesh that began in this block.
-    expect(postingTurn(100, 100)).to.equal(3_000);
-    expect(postingTurn(12_600, 1_000)).to.equal(25_200);
-    expect(postingTurn(0, 0)).to.equal(3_000);
+    expect(postingStagger(100, 100)).to.equal(3_000);
+    expect(postingStagger(12_600, 1_000)).to.equal(25_200);
+    expect(postingStagger(0, 0)).to.equal(3_000);
   });
 });

@@ -38,8 +38,8 @@ describe("the lists of a head with a dishonest member", () => {
   const head = { number: 0, issued: NOW, expires: NOW + 900, blockNumber: 1 };
   let world: EstWorld;
   let members: Member[];
-  /** The number of times that a member has waited for its turn, and then had to sign. */
-  let turns = 0;
+  /** The number of times that a member has waited out its stagger delay, and then had to sign. */
+  let waits = 0;
   const at = (seat: number): Member => members[seat - 1] as Member;
   const honest = (): Member[] => members.slice(0, 3);
 
@@ -66,7 +66,8 @@ describe("the lists of a head with a dishonest member", () => {
       revoked: book,
       heads: { newest: { head }, newestBy: () => ({ head }) },
       trust: { keys: member.committee.keys },
-      inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => done() || (turns++, work()),
+      staggered: async (...[, , done, work]: Parameters<FrostObjectsOptions["staggered"]>) =>
+        done() || (waits++, work()),
     } as never);
     const list = (name: ListName): Uint8Array => files.get(name)?.content ?? new Uint8Array();
     member.topics = frost.topics;
@@ -111,7 +112,7 @@ describe("the lists of a head with a dishonest member", () => {
     return { ...fields, signature: signed.slice(-64) };
   }
 
-  /** Has the fourth member collect a list out of turn. */
+  /** Has the fourth member collect a list without a delay. */
   async function collect(name: ListName, records: RevokedCertificate[]) {
     const { book, frost, member } = at(4);
     book.current = () => records;
@@ -171,11 +172,11 @@ describe("the lists of a head with a dishonest member", () => {
   }
   after(removeScratchFolders);
 
-  it("cost a member that steps in only one wait for its turn", async () => {
-    turns = 0;
+  it("cost a member that steps in only one stagger delay", async () => {
+    waits = 0;
     await signWithoutFourth();
     expect(LISTS.map((name) => at(1).files.get(name)?.number)).to.deep.equal([head.number, head.number]);
-    expect(turns).to.equal(1);
+    expect(waits).to.equal(1);
   });
 
   it("are signed in one further attempt when the quorum has returned, and not again", async () => {
@@ -185,14 +186,14 @@ describe("the lists of a head with a dishonest member", () => {
     await frost.sign(head as never, NEVER);
     expect(files.get("crl")).to.equal(undefined);
     at(3).member.isAway = false;
-    turns = 0;
+    waits = 0;
     const attempts = [1, 2].map(() => frost.complete(head as never, stop.signal));
     const isSigned = (one: Member) => [...LISTS, "authority" as const].every((name) => one.files.get(name));
     await eventually("all have the lists", async () => honest().every(isSigned) || undefined);
     stop.abort();
     await Promise.all(attempts);
     await frost.complete(head as never, NEVER);
-    expect(turns).to.equal(1);
+    expect(waits).to.equal(1);
   });
 
   it("are not stored with a signature over another message, and neither is the authority's certificate", async () => {

@@ -66,7 +66,7 @@ describe("the serials of a CRL", function () {
       revoked: { current: () => [] },
       heads: { newest: { head }, newestBy: () => ({ head }) },
       trust: { keys: member.committee.keys },
-      inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => done() || work(),
+      staggered: async (...[, , done, work]: Parameters<FrostObjectsOptions["staggered"]>) => done() || work(),
     } as never);
     const list = (name: (typeof LISTS)[number] = "crl"): Uint8Array => files.get(name)?.content ?? new Uint8Array();
     member.topics = frost.topics;

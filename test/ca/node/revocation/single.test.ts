@@ -108,7 +108,8 @@ describe("revocation of one certificate", () => {
         newestBy: () => ({ head }),
       },
       trust: { keys: member.committee.keys },
-      inTurn: async (...[, , done, work]: Parameters<FrostObjectsOptions["inTurn"]>) => (done() ? undefined : work()),
+      staggered: async (...[, , done, work]: Parameters<FrostObjectsOptions["staggered"]>) =>
+        done() ? undefined : work(),
     } as unknown as FrostObjectsOptions);
     const revoking: ServerRevokingOptions = {
       ...world.issuing,

@@ -91,7 +91,7 @@ describe("a member's part in a round of measurements", () => {
       channel,
       office: () => ({ participation }),
       isEligible: (account) => account !== unattested,
-      turnSeconds: 3,
+      staggerSeconds: 3,
       metrics: probeMetrics(createMetrics(false)),
       clock,
       log,
@@ -235,7 +235,7 @@ describe("a member's part in a round of measurements", () => {
     expect(decodeReport(await sealer.read(path, "measurement report")).epoch).to.equal(1);
   });
 
-  it("settles, credits and pays a measurement round in its turn, also after the epoch has ended", async () => {
+  it("settles, credits and pays a measurement round after its stagger delay, also after the epoch has ended", async () => {
     const running = runner();
     open();
     for (const seat of [1, 2, 3]) commit(seat);

@@ -8,7 +8,7 @@ import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { Activating, type ActivationEffect } from "../../../../src/committee/node/office/activation.js";
 
-const TURN_SECONDS = 3;
+const STAGGER_SECONDS = 3;
 const SHARE = new Uint8Array(32).fill(1);
 const KEY = blstBls.publicKey(SHARE);
 
@@ -36,17 +36,19 @@ async function secondsUntilSent(receiver: number, attempt: number): Promise<numb
     bls: blstBls,
     clock: systemClock,
     log: silentLogger,
-    turnSeconds: TURN_SECONDS,
+    staggerSeconds: STAGGER_SECONDS,
   });
   await nextTurn();
   return [...Array(30).keys()].find((now) => activating.due(effect as ActivationEffect, now) !== undefined);
 }
 
 describe("the activation of a committee with empty seats", () => {
-  it("skips empty seats when members take turns to send the activation", async () => {
+  it("skips empty seats when members stagger the activation", async () => {
     for (const attempt of [1, 2, 7]) {
       const seconds = await Promise.all([1, 2, 3, 4, 5].map((receiver) => secondsUntilSent(receiver, attempt)));
-      expect(seconds, `attempt ${attempt}`).to.have.members([0, 1, 2, 3, 4].map((turn) => turn * TURN_SECONDS));
+      expect(seconds, `attempt ${attempt}`).to.have.members(
+        [0, 1, 2, 3, 4].map((position) => position * STAGGER_SECONDS),
+      );
     }
   });
 });

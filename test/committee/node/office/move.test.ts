@@ -20,7 +20,7 @@ import { type Logger, silentLogger } from "../../../../src/base/runtime/log.js";
 import type { RepeatedCall, RepeatedSender } from "../../../../src/committee/node/chain/repeated-sender.js";
 import type { Replayed } from "../../../../src/committee/node/office/ceremony-archive.js";
 import { type CeremonyOptions, CeremonyRunner } from "../../../../src/committee/node/office/ceremony.js";
-import { COPY_TURN_SECONDS, LateCopying } from "../../../../src/committee/node/office/late-copying.js";
+import { COPY_STAGGER_SECONDS, LateCopying } from "../../../../src/committee/node/office/late-copying.js";
 import { EntryWatch, ensureRegistered } from "../../../../src/committee/node/office/membership.js";
 import { PAUSE_SECONDS } from "../../../../src/committee/node/office/move-pause.js";
 import { MoveWatch, type MoveWatchOptions } from "../../../../src/committee/node/office/move-watch.js";
@@ -161,7 +161,7 @@ describe("a validator whose next contracts require a stake of 9,000 ether instea
 
 describe("a validator of a mesh that moves to contracts that ignore their predecessor", () => {
   withMove(release4);
-  /** The members by their turns in epoch 2. */
+  /** The members by their stagger in epoch 2. */
   const TURNS = [2, 3, 0, 1] as const;
   const step = async (i: number): Promise<void> => (await watchOf(i)).step(await follow());
   const barred = (...indexes: number[]) => Promise.all(indexes.map((index) => next.revocations.isRevoked(index)));
@@ -209,7 +209,7 @@ describe("a validator of a mesh that moves to contracts that ignore their predec
     const block = await follow();
     for (const copying of [first, third, last]) await copying?.step(block);
     expect(await barred(4)).to.deep.equal([false]);
-    await last?.step({ ...block, timestamp: block.timestamp + COPY_TURN_SECONDS });
+    await last?.step({ ...block, timestamp: block.timestamp + COPY_STAGGER_SECONDS });
     expect(await barred(4)).to.deep.equal([true]);
   });
 
@@ -315,7 +315,7 @@ describe("a validator of a mesh that moves to contracts of release 4", () => {
     const block = await follow();
     await watch.step(block);
     expect(await next.revocations.isRevoked(5)).to.equal(false);
-    await watch.step({ ...block, timestamp: block.timestamp + COPY_TURN_SECONDS });
+    await watch.step({ ...block, timestamp: block.timestamp + COPY_STAGGER_SECONDS });
     expect(await next.revocations.isRevoked(5)).to.equal(true);
 
     await takeOver();
@@ -418,7 +418,7 @@ describe("a validator of a mesh that moves to contracts of release 4", () => {
       const options = { context, signingStatus: new SigningStatus(projection), source };
       const sent: RepeatedCall[] = [];
       const calls = { address: walletOf(FIRST).address, send: (call: RepeatedCall) => sent.push(call) };
-      const rest = { voting: () => undefined, turnSeconds: 3, log: silentLogger };
+      const rest = { voting: () => undefined, staggerSeconds: 3, log: silentLogger };
       await new RotationRunner({
         isEpochHeld: () => false,
         rules: async () => RELEASES[5],

@@ -166,7 +166,7 @@ describe("outdated weights", () => {
           sent.push(INTERFACES.rotation.parseTransaction({ data }) as TransactionDescription),
       } as unknown as RepeatedSender,
       voting: () => undefined,
-      turnSeconds: 3,
+      staggerSeconds: 3,
       isEpochHeld: () => isHeld,
       rules: async () => RELEASES[release],
       log: silentLogger,
