@@ -33,7 +33,7 @@ export async function keptKeys(batch: BatchFolder): Promise<DeliveredKey[]> {
 
 /**
  * Overwrites and removes secrets, in a turn on the registrar's folder. Each first gets a temporary name, so that a
- * crash leaves no half-erased key for backups or `doctor` to report. The next turn erases such a file.
+ * crash leaves no half-erased key for backups or `doctor` to report. The next folder turn erases such a file.
  */
 export async function eraseKeys(keys: readonly DeliveredKey[]): Promise<void> {
   await inParallel(keys, ERASED_AT_ONCE, async (key) => {

@@ -104,7 +104,7 @@ export async function planBatch(request: PlanRequest, folder?: string, selection
   };
 }
 
-/** Writes the batch, in a turn. @param devicePassphrase by default the folder's */
+/** Writes the batch, in a folder turn. @param devicePassphrase by default the folder's */
 export function provisionPlanned(
   session: RegistrarSession,
   plan: BatchPlan,

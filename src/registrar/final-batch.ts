@@ -4,7 +4,7 @@ import { openBatch } from "./batches.js";
 import { untilFinal } from "./line/completion.js";
 import type { RegistrarSession } from "./session.js";
 
-/** Call it outside a turn, since finality takes minutes on some chains. @throws the errors of `untilFinal` */
+/** Call it outside a folder turn, since finality takes minutes on some chains. @throws the errors of `untilFinal` */
 export async function untilBatchIsFinal(session: RegistrarSession, name: string): Promise<void> {
   const mined = { name, batch: await openBatch(session.registrar, name, {}), block: 0 };
   await during("waiting until the registration is final", () =>

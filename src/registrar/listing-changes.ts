@@ -15,7 +15,7 @@ import { findIndexes } from "./devices.js";
 import type { ChangeResult, DevicesRequest, PartRunner, SentTransaction } from "./operations/changes.js";
 import { expectWhole } from "./requests.js";
 import type { RegistrarSession } from "./session.js";
-import { waitingFor } from "./turns.js";
+import { waitingFor } from "./folder-turns.js";
 
 const MAXIMUM_DEVICES = 1_000_000;
 /** Time after which a change goes ahead without the lock, so that a hung process cannot block a revocation. */
@@ -39,7 +39,7 @@ export function expectDeviceCount({ devices }: DevicesRequest): void {
 
 /**
  * Finds the devices, and runs `work` while no other revocation or hold of this folder is under way, so that the states
- * which it reads stay true. It does not wait for the folder's turn: a revocation must not queue behind a large batch.
+ * which it reads stay true. It does not wait for the folder turn: a revocation must not queue behind a large batch.
  */
 export function changeListing<T extends object>(
   outer: RegistrarSession,

@@ -11,10 +11,13 @@ import { type RegistrarFolder, openSharedRegistrar } from "../fleet/registrar-fo
 import type { TransactionSender } from "../ledger/sender.js";
 import { type Connection, Connections } from "./connections.js";
 import { expectWhole } from "./requests.js";
-import { Turns, WAIT_SECONDS } from "./turns.js";
+import { FolderTurns, WAIT_SECONDS } from "./folder-turns.js";
 
 export interface RegistrarOptions {
-  /** How long a writing operation waits for its turn before it fails with `folder-locked`: up to a day, 600 by default. */
+  /**
+   * How long a writing operation waits for the folder turn before it fails with `folder-locked`: up to a day, 600 by
+   * default.
+   */
   readonly waitSeconds?: number | undefined;
   /** The PIN of the token that has the account's key, if one does; by default it is read as commands read it. */
   readonly pin?: string | undefined;
@@ -27,7 +30,7 @@ export interface SessionParts {
   readonly registrar: RegistrarFolder;
   readonly passphrase: string;
   readonly connections: Connections;
-  readonly turns: Turns;
+  readonly turns: FolderTurns;
   /** The operations in progress. */
   readonly running: Set<Promise<unknown>>;
   isClosed: boolean;
@@ -45,7 +48,7 @@ export class RegistrarSession {
   /** @internal */
   readonly registrar: RegistrarFolder;
   readonly #parts: SessionParts;
-  /** Set in the session that `inTurn` passes to its work. A turn is one period of holding the folder's write lock. */
+  /** Set in the session that `inTurn` passes to its work. A folder turn is one period of holding the write lock. */
   readonly #turn: { isOver: boolean } | undefined;
   #closed: Promise<void> | undefined;
 
@@ -59,8 +62,8 @@ export class RegistrarSession {
   }
 
   /**
-   * Runs several operations in one turn, so that no other process or call writes between them. Pass `turn` to them in
-   * place of the session, and await each before the next.
+   * Runs several operations in one folder turn, so that no other process or call writes between them. Pass `turn` to
+   * them in place of the session, and await each before the next.
    * @throws SwarmkeepError `folder-locked`, `passphrase-changed`, `session-closed`
    */
   async inTurn<T>(work: (turn: RegistrarSession) => Promise<T>): Promise<T> {
@@ -129,7 +132,7 @@ export class RegistrarSession {
  * @example
  * ```ts
  * const session = await openRegistrar(data, passphrase);
- * // In one turn, no other batch of this folder can take the indexes between the two steps.
+ * // In one folder turn, no other batch of this folder can take the indexes between the two steps.
  * const added = await session.inTurn(async (turn) => {
  *   await provision(turn, { batch: "valves", scope: "grp:city", identityKeys: 2 });
  *   return register(turn, { batch: "valves", fleet });
@@ -145,7 +148,7 @@ export async function openRegistrar(
   options: RegistrarOptions = {},
 ): Promise<RegistrarSession> {
   const { waitSeconds = WAIT_SECONDS, pin, custodyPassphrase = async () => passphrase } = options;
-  const turns = new Turns(resolve(folder), expectWhole(waitSeconds, "waitSeconds", 86_400));
+  const turns = new FolderTurns(resolve(folder), expectWhole(waitSeconds, "waitSeconds", 86_400));
   // Taking the lock completes an interrupted change of the passphrase.
   if (existsSync(join(folder, RESEALED.decided))) await turns.run(async () => undefined);
   const keys = linkedKeys(custodyPassphrase);

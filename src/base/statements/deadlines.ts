@@ -238,7 +238,8 @@ export const DEADLINES = {
   "one-time-keys": {
     name: "the one-time keys and sealed messages of a version",
     lasts: "1,024 keys; 2^32 messages",
-    stops: "the device cannot sign, or seal, until the next version; with joint shards, until its next turn or period",
+    stops:
+      "the device cannot sign, or seal, until the next version; with joint shards, until its next shard turn or period",
     command: "shards generate",
     renewedBy: "`shards run`, `up`",
   },

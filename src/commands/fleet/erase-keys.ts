@@ -45,7 +45,7 @@ async function erase(context: CommandContext, options: EraseOptions): Promise<vo
     const readServed = () => withAnswers(session, {}, servedDevices);
     const plan = await planErasure(batchesFolder(session.registrar), options, readServed);
     if (plan.erasable.length > 0) await confirm(plan, options);
-    // The turn is taken even without keys, since it erases those that an interrupted run has renamed.
+    // The folder turn is taken even without keys, since it erases those that an interrupted run has renamed.
     await session.inTurn(() => eraseKeys(plan.erasable));
     return plan;
   });

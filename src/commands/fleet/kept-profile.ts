@@ -16,7 +16,7 @@ interface KeptBatch {
   readonly profile: CertificateProfile;
 }
 
-/** Runs `work` in one turn, once the profile of the batch's fleet is in force. */
+/** Runs `work` in one folder turn, once the profile of the batch's fleet is in force. */
 export function withKeptProfile(
   context: CommandContext,
   name: string,

@@ -13,7 +13,7 @@ import { type RowEdit, type TokenFile, checkTokenFile, editedRows, showsSerial, 
 type TokensBySerial = ReadonlyMap<string, DeviceToken>;
 
 /**
- * Adds tokens to the file, in the folder's turn. Returns whether it has changed, and its number of tokens.
+ * Adds tokens to the file, in the folder turn. Returns whether it has changed, and its number of tokens.
  * @param checked the file before the tokens were issued
  */
 export function updateTokenTable(

@@ -82,8 +82,8 @@ export class Boots {
   }
 
   /**
-   * Attests if the present boot has not been attested, and its turn has come. A boot that fails the policy does not wait
-   * for that turn, but for less than ten minutes.
+   * Attests if the present boot has not been attested, and its boot delay is over. A boot that fails the policy does
+   * not wait for that delay, but for less than ten minutes.
    * @returns when to call again, in seconds since 1970
    */
   async attestIfDue(now: number, { fails, attest }: BootSteps): Promise<number> {
@@ -94,8 +94,8 @@ export class Boots {
     // Times that are ahead come from a clock that has been corrected since.
     const waiting = { ...known, boot, since: Math.min(known?.since ?? now, now) };
     const tried = state.tried === undefined ? undefined : Math.min(state.tried, now);
-    const turn = waiting.since + this.#delay;
-    const earliest = waiting.hasPassed === true ? turn : waiting.since + (this.#delay % BOOT_PACE.seconds);
+    const delayEnds = waiting.since + this.#delay;
+    const earliest = waiting.hasPassed === true ? delayEnds : waiting.since + (this.#delay % BOOT_PACE.seconds);
     const due = Math.max(earliest, (tried ?? -Infinity) + BOOT_PACE.seconds);
     const next = { ...state, waiting, tried };
     if (now < due) {
@@ -105,10 +105,10 @@ export class Boots {
     // The attempt counts before it is made. After an error, the waits begin again.
     const attempt = { ...state, waiting: { boot, since: now }, tried: now };
     await this.#write(attempt);
-    if (now < turn && state.mayBeHeld !== true) {
+    if (now < delayEnds && state.mayBeHeld !== true) {
       if (!(await fails(state.policy))) {
         await this.#write({ ...next, waiting: { ...waiting, hasPassed: true } });
-        return turn;
+        return delayEnds;
       }
       await this.#write({ ...attempt, mayBeHeld: true });
     }

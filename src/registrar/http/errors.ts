@@ -1,4 +1,4 @@
-/** Turns any error into the API's answer: a status, and a text that shows nothing of the server. */
+/** FolderTurns any error into the API's answer: a status, and a text that shows nothing of the server. */
 import type { FastifyError } from "fastify";
 
 import { HttpError } from "../../base/net/error-body.js";
@@ -7,7 +7,7 @@ import type { SwarmkeepError } from "../../base/runtime/errors.js";
 import { quotedText } from "../../base/statements/text.js";
 import { refusalsIn } from "../../fleet/deliveries.js";
 import { FINALITY_MINUTES } from "../line/completion.js";
-import { WAIT_SECONDS } from "../turns.js";
+import { WAIT_SECONDS } from "../folder-turns.js";
 import { LIMITS } from "./limits.js";
 import { badUrl } from "./request-text.js";
 import * as s from "./schema.js";

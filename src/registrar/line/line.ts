@@ -13,7 +13,7 @@ import { type Mined, Round } from "./round.js";
 
 /** As many as fit into one inventory even if all their headings differ. */
 const REQUESTS_IN_ROUND = Math.floor(MAXIMUM_COLUMNS / ADD_LIMITS.headings);
-/** Requests wait for the current round however long it takes: another round could only wait for the folder's turn. */
+/** Requests wait for the current round however long it takes: another round could only wait for the folder turn. */
 const GATHERING_MILLISECONDS = 3_600_000;
 /** Validators of older versions take one upload in 5 s, so more at once would only use up each other's retries. */
 const UPLOADS_AT_ONCE = 2;

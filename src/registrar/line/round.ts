@@ -1,4 +1,4 @@
-/** The first half of a round, in the folder's turn: turns the waiting orders into batches, and mines them. */
+/** The first half of a round, in the folder turn: turns the waiting orders into batches, and mines them. */
 import { randomBytes } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";

@@ -53,7 +53,7 @@ export async function compareWithFleet(
 
 /**
  * Stores the changed cells, and sends the names that follow from them. Each batch changes as a whole, and a repetition
- * completes the others. The caller has the folder's turn.
+ * completes the others. The caller has the folder turn.
  * @returns warnings
  */
 export async function updateFleet(

@@ -68,7 +68,7 @@ async function readPage(sealer: Sealer, batch: BatchFolder, page: number): Promi
   }
 }
 
-/** The caller has the folder's turn. */
+/** The caller has the folder turn. */
 export async function saveTokens(sealer: Sealer, batch: BatchFolder, tokens: readonly StoredToken[]): Promise<void> {
   await makeFolder(batch.file(FOLDER));
   for (const [page, own] of Map.groupBy(tokens, ({ index }) => pageOf(batch, index))) {

@@ -1,4 +1,4 @@
-/** Keeps a fleet's profile and its devices' cells in force at the validators. The caller has the folder's turn. */
+/** Keeps a fleet's profile and its devices' cells in force at the validators. The caller has the folder turn. */
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { restoredAt } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";

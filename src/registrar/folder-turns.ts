@@ -15,7 +15,7 @@ export const WAIT_SECONDS = 600;
  */
 const YIELD = { afterMilliseconds: 2_000, forMilliseconds: 60 } as const;
 
-export class Turns {
+export class FolderTurns {
   readonly #path: string;
   readonly #waitSeconds: number;
   readonly #queue: WorkQueue;
