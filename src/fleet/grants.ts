@@ -174,7 +174,7 @@ export async function transferArguments(
   return [fleetId, grantId, scopes, { ...policy, scopes: [...policy.scopes] }];
 }
 
-const expectHandovers = (ledger: MeshLedger): Promise<void> =>
+const expectTransfers = (ledger: MeshLedger): Promise<void> =>
   expectRemedies(ledger, "put a fleet under another grant", "Until then, another grant needs a new fleet.");
 
 /**
@@ -189,7 +189,7 @@ export async function offerFleet(
   fleetId: bigint,
   to: string,
 ): Promise<Receipt | undefined> {
-  await expectHandovers(ledger);
+  await expectTransfers(ledger);
   if (to !== ZeroAddress) assertNotMoving(ledger);
   const isOwn = (await grantsAndFleets(ledger)).fleets.get(fleetId)?.registrar === sender.address;
   if (isOwn && (await ledger.contracts.fleets.offerOf(fleetId)) === to) return undefined;
@@ -208,7 +208,7 @@ export async function takeFleet(
   fleetId: bigint,
   wanted: bigint | undefined,
 ): Promise<{ readonly grantId: bigint; readonly receipt: Receipt }> {
-  await expectHandovers(ledger);
+  await expectTransfers(ledger);
   assertNotMoving(ledger);
   const { fleets } = ledger.contracts;
   const { grantId } = await grantOf(ledger, sender.address, wanted, {

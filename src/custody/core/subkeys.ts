@@ -24,7 +24,7 @@ export interface Slot {
 const LAST_SLOT_VERSION = 0x7fff;
 /** In the last slot, the salt's first 23 bits are added to the version, and this many bits remain random. */
 const RANDOM_SALT_BITS = 17n;
-/** Shorter than the least delay of a handover, during which custodians admit no subkey. */
+/** Shorter than the least delay of a key handover, during which custodians admit no subkey. */
 const SECONDS_PER_VERSION = 600;
 const SALT_BYTES = 5;
 const SLOT_BYTES = 7;

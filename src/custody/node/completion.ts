@@ -143,8 +143,8 @@ export async function complete(options: CompletionOptions, next: CompleteRecord,
     const contest = await contestOf(options, record, kept, erased);
     if (contest !== undefined && !isSafe(contest, roll)) return contest;
     await follow(isOfCustomer || isReturning).catch((error: unknown) => {
-      // In a handover, ignore a conflict with the record that this custodian keeps as a standby. The former customer
-      // may have forged that record to keep the shares from being erased.
+      // In a key handover, ignore a conflict with the record that this custodian keeps as a standby. The former
+      // customer may have forged that record to keep the shares from being erased.
       if (!isHandedOver || !(error instanceof SwarmkeepError) || error.code !== "custody-stranger") throw error;
     });
     const earlier = kept.versions.filter(isComplete) as readonly CompleteRecord[];
@@ -213,7 +213,7 @@ async function contestOf(
 }
 
 /**
- * Whether this custodian, which a handover to a new customer leaves out, must erase its shares. If kept, the former
+ * Whether this custodian, which a key handover to a new customer leaves out, must erase its shares. If kept, the former
  * customer could still use them, and reach the threshold together with dishonest custodians. Erasing a complete version
  * also needs the approvals recorded here, because dishonest custodians with a threshold of shares could produce
  * receipts to destroy the key. The former customer counts as one of them: its thief could vote only at the others.
@@ -233,7 +233,7 @@ function endsFormerCustomer(kept: KeptKey, next: KeyRecord): boolean {
   const inForce = newestComplete(kept);
   // With no complete version, this custodian joined from standby for a repair whose receipts were never sent, or that
   // lost to a competing repair. The plan must follow that repair or its previous version: a former customer could
-  // otherwise pass its own withheld version off as a handover.
+  // otherwise pass its own withheld version off as a key handover.
   const isFollowedRepair = ({ record }: HeldKey): boolean =>
     !hasCustomerNonce(record.plan) &&
     [record.plan.previous, recordDigest(record)].some(
@@ -265,9 +265,9 @@ function afterCompletion(kept: KeptKey, { plan }: KeyRecord, own: HeldKey | unde
 }
 
 /**
- * Drops the handovers that were requested before a repair of a listed key, since they name the former custodians. The
- * customer ends all other requests by finishing the repair, which an approved handover would forbid. Only the first
- * completion counts, so that a thief cannot cancel a later handover by sending the repair again.
+ * Drops the key handovers that were requested before a repair of a listed key, since they name the former custodians.
+ * The customer ends all other requests by finishing the repair, which an approved key handover would forbid. Only the
+ * first completion counts, so that a thief cannot cancel a later key handover by sending the repair again.
  */
 function withoutOutdatedHandovers(kept: KeptKey, plan: KeyPlan): KeptKey {
   const before = newestComplete(kept)?.record.plan;

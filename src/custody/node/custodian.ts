@@ -244,7 +244,7 @@ export class Custodian {
     const { vault } = this.#options;
     const { plan } = (kept.versions[0] as HeldKey).record;
     const { changes: known = [] } = kept;
-    // A thief of the client can leave a version with other approvers unfinished here, and a handover may follow it.
+    // A thief of the client can leave a version with other approvers unfinished here, and a key handover may follow it.
     const changes = known.flatMap((change) =>
       livePlans(kept)
         .filter((before) => needsApproval(decodePlan(change.plan), before))

@@ -14,7 +14,7 @@ export class Holdings {
     this.#vault = vault;
   }
 
-  /** Lists the caller's keys, including any whose handover to the caller is stored but not yet complete. */
+  /** Lists the caller's keys, including any whose key handover to the caller is stored but not yet complete. */
   list(user: Uint8Array): readonly Holding[] {
     const { known, labels } = this.#vault;
     const caller = bytesToHex(user);

@@ -84,7 +84,7 @@ export function contendersOf(kept: Versions): readonly KeyPlan[] {
 /**
  * Drops versions that a former customer had custodians store without ever sending the receipts, and could use to take
  * the key back. These name another customer and would supersede the current version without descending from its
- * customer's versions. A genuine later handover descends from them, and is kept.
+ * customer's versions. A genuine later key handover descends from them, and is kept.
  * @param inForce the current plan. Defaults to the oldest complete version, whose completion erased its predecessors.
  */
 export function withoutWithheld(
@@ -94,7 +94,7 @@ export function withoutWithheld(
   if (inForce === undefined) return versions;
   const isWithheld = ({ record: { plan } }: HeldKey): boolean => {
     if (equalBytes(plan.customer, inForce.customer) || plan.version < inForce.version) return false;
-    // Custodians may complete a refresh while a handover with the same number is under way.
+    // Custodians may complete a refresh while a key handover with the same number is under way.
     if (plan.version === inForce.version) return hasCustomerNonce(inForce);
     const previous = versionOf({ versions }, plan.previous as Uint8Array);
     return previous === undefined || isWithheld(previous);

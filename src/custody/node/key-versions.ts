@@ -83,7 +83,7 @@ export function isBeside({ plan }: KeyRecord, { plan: held }: KeyRecord): boolea
 
 /**
  * Rejects new versions from a customer that the approvers have voted to replace, so that a stolen client cannot keep
- * the handover's plan outdated by refreshing again and again. Custodians may still repair the key until the new
+ * the key handover's plan outdated by refreshing again and again. Custodians may still repair the key until the new
  * customer's version is stored. From then on nobody may, whatever becomes of the votes, since some custodians may have
  * erased all other versions.
  * @param isOfCustomer whether the caller is the plan's customer
@@ -114,16 +114,16 @@ export function changesCustomer(plan: KeyPlan, kept: KeptKey | undefined): boole
 }
 
 /**
- * Whether a handover to another customer was stored after a version of the plan's customer, and the plan does not
- * descend from it. Complete handovers have the same order at all custodians, since storing one ends the requests and
- * runs of the others.
+ * Whether a key handover to another customer was stored after a version of the plan's customer, and the plan does not
+ * descend from it. Complete key handovers have the same order at all custodians, since storing one ends the requests
+ * and runs of the others.
  */
 function isHandedOn(plan: KeyPlan, kept: KeptKey): boolean {
   const plans = kept.versions.map(({ record }) => record.plan);
   const isOwn = (one: KeyPlan): boolean => equalBytes(one.customer, plan.customer);
   const descends = (one: KeyPlan | undefined, from: KeyPlan): boolean =>
     one !== undefined && (one === from || descends(parentOf(one, kept), from));
-  // A newcomer lacks the previous version, and knows a handover only by its place after another customer's version.
+  // A newcomer lacks the previous version, and knows a key handover only by its place after another customer's version.
   const mayHandOver = (one: KeyPlan): boolean =>
     changesCustomer(one, kept) || (parentOf(one, kept) === undefined && hasCustomerNonce(one));
   return plans.some(
@@ -268,7 +268,7 @@ export function withoutShares(plan: KeyPlan, record: KeyRecord, pin: Uint8Array)
 }
 
 /**
- * Returns the key's stored state with a newly dealt version added. A handover ends the requests of other customers.
+ * Returns the key's stored state with a newly dealt version added. A key handover ends the requests of other customers.
  * @throws SwarmkeepError `custody-versions`, `custody-key-exists`
  */
 export function withVersion(

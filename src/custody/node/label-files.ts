@@ -1,6 +1,6 @@
 /**
  * Stores labels (a key's name and record, encrypted by its customer) as `custody/labels/<key>.<customer>`. During a
- * handover, both customers can have one.
+ * key handover, both customers can have one.
  */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";

@@ -68,7 +68,7 @@ export const MAXIMUM_VERSIONS = 8;
  */
 export const RESERVED_VERSIONS = 2;
 /**
- * Extra capacity for versions with a new customer, so that a stolen client cannot block a handover by filling all
+ * Extra capacity for versions with a new customer, so that a stolen client cannot block a key handover by filling all
  * slots.
  */
 const HANDOVER_VERSIONS = 4;

@@ -101,7 +101,7 @@ export class VersionSearches {
     const known = await storedRecord(access.folder, name);
     if ((await deletionState(access, known)) === "kept") {
       const newest = access.custodians.successor(known).then((next) => {
-        // Store a handover even after the timeout: versions are compared with the customer in the stored record.
+        // Store a key handover even after the timeout: versions are compared with the customer in the stored record.
         if (next !== undefined && !hasCustomerOf(next.record, known)) access.custodians.onSuccessor?.(known, next);
         return next?.record ?? known;
       });

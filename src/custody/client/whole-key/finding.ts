@@ -64,7 +64,9 @@ export async function findSubkeys(
   const reportOf = ({ plan }: KeyRecord): HeldSubkey | undefined =>
     held.find(({ record }) => equalBytes(record.plan.keyId, plan.keyId));
   let successor: ReturnType<KeyAccess["custodians"]["successor"]> | undefined;
-  /** Drops the subkeys that a handover has left with the previous customer. `main` may precede that handover. */
+  /**
+   * Drops the subkeys that a key handover has left with the previous customer. `main` may precede that key handover.
+   */
   const ofCustomer = async (found: Found[], known: readonly Found[]): Promise<Found[]> => {
     if (found.length === 0 || [...known, ...found].every((one) => hasCustomerOf(one.record, main))) return found;
     const newest = (await (successor ??= access.custodians.successor(main)))?.record ?? main;
@@ -115,7 +117,7 @@ export async function findSubkeys(
  * Returns one record for each subkey that custodians with a threshold of the main key's shares report. Fewer custodians
  * could have invented it.
  * @param isExhaustive reads lists of any length, since a thief of the client can make them long. Once a threshold has
- *   answered, the others get as long again and one more timeout, so that a slow custodian cannot stall a handover.
+ *   answered, the others get as long again and one more timeout, so that a slow custodian cannot stall a key handover.
  */
 async function confirmedSubkeys(
   { custodians }: KeyAccess,

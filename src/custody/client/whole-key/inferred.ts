@@ -35,7 +35,7 @@ export async function expectNotInferred(folder: KeyFolder, name: string, record:
   throw new SwarmkeepError(`${name} is from a previous client, and anyone who stole that client may know its secret`, {
     kind: "refused",
     code: "version-inherited",
-    advice: "Encrypt to the first version, or to one that was added after the handover.",
+    advice: "Encrypt to the first version, or to one that was added after the key handover.",
     details: { name },
   });
 }

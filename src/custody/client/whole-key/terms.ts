@@ -44,9 +44,9 @@ export function rotationTowards(main: KeyPlan, subkey: Subkey): Rotation {
 }
 
 /**
- * A handover removes none of a subkey's other approvers. The old client, which may be stolen, cannot cancel a change that
- * removes only itself, but it could cancel one that also removes another approver. The main key's approvers are added if
- * too few remain, as when one of them becomes the customer.
+ * A key handover removes none of a subkey's other approvers. The old client, which may be stolen, cannot cancel a
+ * change that removes only itself, but it could cancel one that also removes another approver. The main key's approvers
+ * are added if too few remain, as when one of them becomes the customer.
  */
 function approversInHandover({ customer, policy }: KeyPlan, before: KeyPlan): Pick<KeyPolicy, "approvers"> {
   const kept = (before.policy.approvers ?? []).filter((one) => !isAmong([before.customer, customer], one));
@@ -56,8 +56,8 @@ function approversInHandover({ customer, policy }: KeyPlan, before: KeyPlan): Pi
 }
 
 /**
- * Checks that new custodians will admit the subkeys after a handover of their main key. If too few custodians stay to
- * vouch for a subkey, it needs the main key's approvers, which a handover does not give it.
+ * Checks that new custodians will admit the subkeys after a key handover of their main key. If too few custodians stay
+ * to vouch for a subkey, it needs the main key's approvers, which a key handover does not give it.
  * @throws SwarmkeepError `custody-subkey`
  */
 export function expectSubkeysFollow(main: KeyPlan, rotation: Rotation): void {
@@ -68,7 +68,7 @@ export function expectSubkeysFollow(main: KeyPlan, rotation: Rotation): void {
   const isRaised = threshold > main.threshold && threshold > shareCount({ custodians });
   if (equalBytes(customer, main.customer) || policy?.approvers === undefined || !isRaised) return;
   throw new SwarmkeepError(
-    `a handover that names approvers and raises the threshold to ${threshold} would leave the key's versions with the previous client`,
+    `a key handover that names approvers and raises the threshold to ${threshold} would leave the key's versions with the previous client`,
     {
       kind: "usage",
       code: "custody-subkey",

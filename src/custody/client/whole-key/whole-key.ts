@@ -52,8 +52,8 @@ export class WholeKey {
 
   /**
    * Rotates the main key as its customer, then applies the resulting settings to the subkeys.
-   * @throws SwarmkeepError `custody-silent` if a handover or a change of custodians may miss subkeys, and errors from
-   *   `rotateKey` and `addVersion`
+   * @throws SwarmkeepError `custody-silent` if a key handover or a change of custodians may miss subkeys, and errors
+   *   from `rotateKey` and `addVersion`
    */
   async rotate(given: Rotation): Promise<KeyRecord> {
     const access = this.#access;
@@ -272,7 +272,7 @@ export class WholeKey {
   }
 
   /**
-   * Adds a fresh version after a handover, because a thief may know the secret of a subkey that the previous client
+   * Adds a fresh version after a key handover, because a thief may know the secret of a subkey that the previous client
    * created.
    */
   async #leaveInherited(): Promise<void> {
