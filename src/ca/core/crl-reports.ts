@@ -13,25 +13,25 @@ import { CRL_ROOM } from "./crl-room.js";
 import type { DrlHead } from "./drl.js";
 
 /**
- * Serials as strictly ascending numbers. Each number is a device's index and a position among the serials that the
+ * Serials as strictly ascending numbers. Each ordinal is a device's index and a position among the serials that the
  * device can have at one head, so that no report can name the serial of a device that is not revoked.
  */
-export type Places = Float64Array;
+export type Ordinals = Float64Array;
 
-export const placeOf = (index: number, position: number): number => index * MAXIMUM_SERIALS_PER_DEVICE + position;
-export const indexAt = (place: number): number => Math.floor(place / MAXIMUM_SERIALS_PER_DEVICE);
-export const positionAt = (place: number): number => place % MAXIMUM_SERIALS_PER_DEVICE;
+export const ordinalOf = (index: number, position: number): number => index * MAXIMUM_SERIALS_PER_DEVICE + position;
+export const indexAt = (ordinal: number): number => Math.floor(ordinal / MAXIMUM_SERIALS_PER_DEVICE);
+export const positionAt = (ordinal: number): number => ordinal % MAXIMUM_SERIALS_PER_DEVICE;
 
-const PLACE_BYTES = 6;
-const PACKED = { maximumLength: PLACE_BYTES * CRL_ROOM + 16, maximumDepth: 1 } as const;
+const ORDINAL_BYTES = 6;
+const PACKED = { maximumLength: ORDINAL_BYTES * CRL_ROOM + 16, maximumDepth: 1 } as const;
 export const MAXIMUM_REPORT_LENGTH = PACKED.maximumLength + 128;
 
 /** The content of a report. */
 export interface Reported {
   /** The serials that the member does not deny. */
-  readonly places: Places;
+  readonly ordinals: Ordinals;
   /** Those of them that are in its record. A gap in that record could hide the others. */
-  readonly recorded: Places;
+  readonly recorded: Ordinals;
 }
 
 export interface CrlReport {
@@ -42,51 +42,51 @@ export interface CrlReport {
   readonly signature: Uint8Array;
 }
 
-export function encodePlaces(places: Places): Uint8Array {
-  const view = new DataView(new ArrayBuffer(PLACE_BYTES * places.length));
-  places.forEach((place, i) => {
-    view.setUint16(PLACE_BYTES * i, Math.floor(place / 2 ** 32));
-    view.setUint32(PLACE_BYTES * i + 2, place % 2 ** 32);
+export function encodeOrdinals(ordinals: Ordinals): Uint8Array {
+  const view = new DataView(new ArrayBuffer(ORDINAL_BYTES * ordinals.length));
+  ordinals.forEach((ordinal, i) => {
+    view.setUint16(ORDINAL_BYTES * i, Math.floor(ordinal / 2 ** 32));
+    view.setUint32(ORDINAL_BYTES * i + 2, ordinal % 2 ** 32);
   });
   return new Uint8Array(view.buffer);
 }
 
 /** @throws Refusal `malformed` */
-export function decodePlaces(packed: Uint8Array): Places {
-  if (packed.length % PLACE_BYTES !== 0) throw malformed("report.places", `have ${packed.length} bytes`);
+export function decodeOrdinals(packed: Uint8Array): Ordinals {
+  if (packed.length % ORDINAL_BYTES !== 0) throw malformed("report.ordinals", `have ${packed.length} bytes`);
   const view = new DataView(packed.buffer, packed.byteOffset, packed.length);
-  const places = new Float64Array(packed.length / PLACE_BYTES);
-  for (let [i, previous] = [0, -1]; i < places.length; i++) {
-    const place = view.getUint16(PLACE_BYTES * i) * 2 ** 32 + view.getUint32(PLACE_BYTES * i + 2);
-    if (place <= previous) throw malformed("report.places", "are not strictly ascending");
-    places[i] = previous = place;
+  const ordinals = new Float64Array(packed.length / ORDINAL_BYTES);
+  for (let [i, previous] = [0, -1]; i < ordinals.length; i++) {
+    const ordinal = view.getUint16(ORDINAL_BYTES * i) * 2 ** 32 + view.getUint32(ORDINAL_BYTES * i + 2);
+    if (ordinal <= previous) throw malformed("report.ordinals", "are not strictly ascending");
+    ordinals[i] = previous = ordinal;
   }
-  return places;
+  return ordinals;
 }
 
-export function encodeReported({ places, recorded }: Reported): Uint8Array {
+export function encodeReported({ ordinals, recorded }: Reported): Uint8Array {
   let at = 0;
-  const inGaps = places.filter((place) => {
-    while ((recorded[at] ?? Infinity) < place) at++;
-    return recorded[at] !== place;
+  const inGaps = ordinals.filter((ordinal) => {
+    while ((recorded[at] ?? Infinity) < ordinal) at++;
+    return recorded[at] !== ordinal;
   });
-  return encodeCbor([encodePlaces(recorded), encodePlaces(inGaps)]);
+  return encodeCbor([encodeOrdinals(recorded), encodeOrdinals(inGaps)]);
 }
 
 const readPacked = tuple({ recorded: bytes(0, PACKED.maximumLength), inGaps: bytes(0, PACKED.maximumLength) });
 
 /** @throws Refusal `malformed` */
 export function decodeReported(packed: Uint8Array): Reported {
-  const parts = readPacked(decodeCbor(packed, "report.places", PACKED), "report.places");
-  const [recorded, inGaps] = [decodePlaces(parts.recorded), decodePlaces(parts.inGaps)];
-  const places = inGaps.length === 0 ? recorded : reportedBy(1, [recorded, inGaps]);
-  if (places.length < recorded.length + inGaps.length) throw malformed("report.places", "repeat a serial");
-  return { places, recorded };
+  const parts = readPacked(decodeCbor(packed, "report.ordinals", PACKED), "report.ordinals");
+  const [recorded, inGaps] = [decodeOrdinals(parts.recorded), decodeOrdinals(parts.inGaps)];
+  const ordinals = inGaps.length === 0 ? recorded : reportedBy(1, [recorded, inGaps]);
+  if (ordinals.length < recorded.length + inGaps.length) throw malformed("report.ordinals", "repeat a serial");
+  return { ordinals, recorded };
 }
 
 /**
  * Returns the message of a report's signature. It has the seat, so that no reports combine to a group signature.
- * @param digest SHA-256 of the packed places
+ * @param digest SHA-256 of the packed ordinals
  */
 export function reportToSign(
   { number, blockNumber, expires }: Pick<DrlHead, "number" | "blockNumber" | "expires">,
@@ -149,16 +149,16 @@ export function decodeCrlProposal(encoded: Uint8Array | undefined): CrlProposal 
   return { single: single ?? undefined, reports };
 }
 
-/** Returns the places that are in at least `least` of the reports. */
-export function reportedBy(least: number, reports: readonly Places[]): Places {
-  const cursors = reports.map((places) => ({ places, at: 0 }));
+/** Returns the ordinals that are in at least `least` of the reports. */
+export function reportedBy(least: number, reports: readonly Ordinals[]): Ordinals {
+  const cursors = reports.map((ordinals) => ({ ordinals, at: 0 }));
   const found: number[] = [];
   for (;;) {
     let [next, count] = [Infinity, 0];
-    for (const { places, at } of cursors) next = Math.min(next, places[at] ?? Infinity);
+    for (const { ordinals, at } of cursors) next = Math.min(next, ordinals[at] ?? Infinity);
     if (next === Infinity) return Float64Array.from(found);
     for (const cursor of cursors) {
-      if (cursor.places[cursor.at] !== next) continue;
+      if (cursor.ordinals[cursor.at] !== next) continue;
       cursor.at++;
       count++;
     }

@@ -3,9 +3,9 @@
  * If there are too many entries, only the registrars with the most lose some. So no registrar can make the CRL too
  * large to publish, or push out the entries of a registrar that has fewer.
  *
- * An entry is given as a place: one number that encodes a device's index and one of its possible serials (`placeOf` in
- * crl-reports.ts). Its drop order compares it with its registrar's other entries: 0 is dropped last (`dropOrderOf` in
- * ../node/revocation/listed-devices.ts).
+ * An entry is given as an ordinal: one number that encodes a device's index and one of its possible serials
+ * (`ordinalOf` in crl-reports.ts). Its drop order compares it with its registrar's other entries: 0 is dropped last
+ * (`dropOrderOf` in ../node/revocation/listed-devices.ts).
  */
 
 /** Maximum length of an entry. */
@@ -15,7 +15,7 @@ export const CRL_ROOM = 1_000_000;
 
 export interface FittedEntries {
   /** The entries that fit, ascending. */
-  readonly places: Float64Array;
+  readonly ordinals: Float64Array;
   /** The registrars whose entries did not all fit. */
   readonly crowded: readonly string[];
 }
@@ -37,12 +37,12 @@ export class CrlRoom {
   /**
    * Adds an entry. If a registrar has too many, those with the largest `dropOrder` are dropped, the last added first.
    */
-  add(registrar: string, dropOrder: number, place: number): void {
+  add(registrar: string, dropOrder: number, ordinal: number): void {
     let byOrder = this.#shares.get(registrar);
     if (byOrder === undefined) this.#shares.set(registrar, (byOrder = []));
-    const places = (byOrder[dropOrder] ??= []);
+    const ordinals = (byOrder[dropOrder] ??= []);
     // Keep one entry more than can fit, so that `fit` notices the overflow.
-    if (places.length <= this.#room) places.push(place);
+    if (ordinals.length <= this.#room) ordinals.push(ordinal);
   }
 
   /** Selects the entries that fit. From the smallest registrar up, each gets at most an equal part of what is left. */
@@ -50,14 +50,14 @@ export class CrlRoom {
     const shares = [...this.#shares].map(([registrar, byOrder]) => ({ registrar, own: byOrder.flat() }));
     shares.sort((a, b) => a.own.length - b.own.length);
     const total = shares.reduce((sum, { own }) => sum + own.length, 0);
-    const [places, crowded] = [new Float64Array(Math.min(total, this.#room)), [] as string[]];
+    const [ordinals, crowded] = [new Float64Array(Math.min(total, this.#room)), [] as string[]];
     let used = 0;
     for (const [i, { registrar, own }] of shares.entries()) {
       const kept = own.slice(0, Math.floor((this.#room - used) / (shares.length - i)));
       if (kept.length < own.length) crowded.push(registrar);
-      places.set(kept, used);
+      ordinals.set(kept, used);
       used += kept.length;
     }
-    return { places: places.subarray(0, used).sort(), crowded };
+    return { ordinals: ordinals.subarray(0, used).sort(), crowded };
   }
 }

@@ -10,7 +10,7 @@ export function recordTargets(): FuzzTarget[] {
   const range = { from: 5, to: 900 };
   const entries = [5, 7].map((index) => claimEntry({ index, period: 9, k: 0, digest: new Uint8Array(32) }));
   const access = { fleetId: 1, expiry: 1_900_000_000, signature: new Uint8Array(65) };
-  const [packed, digest] = [reports.encodePlaces(Float64Array.of(0, 257, 2 ** 47)), new Uint8Array(32)];
+  const [packed, digest] = [reports.encodeOrdinals(Float64Array.of(0, 257, 2 ** 47)), new Uint8Array(32)];
   return [
     fuzzTarget(
       "decodeCrlReport",
@@ -20,11 +20,11 @@ export function recordTargets(): FuzzTarget[] {
     ),
     fuzzTarget(
       "decodeReported",
-      [reports.encodeReported({ places: Float64Array.of(0, 1, 257), recorded: Float64Array.of(1) })],
+      [reports.encodeReported({ ordinals: Float64Array.of(0, 1, 257), recorded: Float64Array.of(1) })],
       reports.decodeReported,
       reports.encodeReported,
     ),
-    fuzzTarget("decodePlaces", [packed], reports.decodePlaces, reports.encodePlaces),
+    fuzzTarget("decodeOrdinals", [packed], reports.decodeOrdinals, reports.encodeOrdinals),
     fuzzTarget(
       "decodeReportRequest",
       [null, digest].map((wanted) => reports.encodeReportRequest({ number: 7, digest: wanted })),

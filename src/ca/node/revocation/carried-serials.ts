@@ -13,9 +13,9 @@ import type { Quorum } from "../../../base/statements/quorum.js";
 import { periodsOf } from "../../core/crl.js";
 import {
   MAXIMUM_REPORT_LENGTH,
-  type Places,
-  decodePlaces,
-  encodePlaces,
+  type Ordinals,
+  decodeOrdinals,
+  encodeOrdinals,
   indexAt,
   positionAt,
 } from "../../core/crl-reports.js";
@@ -23,8 +23,8 @@ import { CRL_ROOM } from "../../core/crl-room.js";
 import { type HeadDevice, type ListedDevices, STATE } from "./listed-devices.js";
 import { undenied } from "./selection.js";
 
-/** The file has a digest, the head's time and block as doubles, and the places. These are the offsets. */
-const AT = { issued: 32, block: 40, places: 48 } as const;
+/** The file has a digest, the head's time and block as doubles, and the ordinals. These are the offsets. */
+const AT = { issued: 32, block: 40, ordinals: 48 } as const;
 
 /** Returns the only positions that a device can have used, or undefined if the earlier list did not cover it. */
 export type Carried = (device: HeadDevice) => readonly number[] | undefined;
@@ -45,13 +45,13 @@ export class CarriedSerials {
   }
 
   /** Stores what a head's verified reports leave undenied. A failure is only logged, since the earlier file stays true. */
-  async keep(listed: ListedDevices, reports: readonly Places[], quorum: Pick<Quorum, "t">): Promise<void> {
+  async keep(listed: ListedDevices, reports: readonly Ordinals[], quorum: Pick<Quorum, "t">): Promise<void> {
     // A full report may have been cut, and then denies certificates that exist.
     const whole = reports.filter(({ length }) => length < CRL_ROOM);
     if (whole.length < quorum.t) return;
-    const places = undenied(whole, quorum);
-    if (places.length > CRL_ROOM) return;
-    const file = Buffer.concat([Buffer.alloc(AT.places), encodePlaces(places)]);
+    const ordinals = undenied(whole, quorum);
+    if (ordinals.length > CRL_ROOM) return;
+    const file = Buffer.concat([Buffer.alloc(AT.ordinals), encodeOrdinals(ordinals)]);
     file.writeDoubleBE(listed.head.issued, AT.issued);
     file.writeDoubleBE(listed.head.blockNumber, AT.block);
     await this.#disk
@@ -70,17 +70,17 @@ export class CarriedSerials {
     const stored = await this.#disk
       .run(() => readIfPresent(this.#options.path, MAXIMUM_REPORT_LENGTH))
       .catch(() => undefined);
-    if (stored === undefined || stored.length < AT.places) return undefined;
+    if (stored === undefined || stored.length < AT.ordinals) return undefined;
     const file = Buffer.from(stored);
     if (!file.subarray(0, AT.issued).equals(await this.#digest(file, listed))) return undefined;
     const [issued, block] = [file.readDoubleBE(AT.issued), file.readDoubleBE(AT.block)];
     if (issued < earliest || issued > listed.head.issued || block > listed.head.blockNumber) return undefined;
-    const places = decodePlaces(file.subarray(AT.places));
+    const ordinals = decodeOrdinals(file.subarray(AT.ordinals));
     return (device) => {
       const { index, state, listedIn, since, periods, quota } = device;
       // A device that was released in between can have new certificates. `listedIn` is then that of its latest hold.
       if (state === STATE.released || listedIn > block || since > issued) return undefined;
-      const own = places.subarray(firstFrom(places, index), firstFrom(places, index + 1));
+      const own = ordinals.subarray(firstFrom(ordinals, index), firstFrom(ordinals, index + 1));
       if (own.length === 0) return [];
       // Positions shift as periods expire.
       const earlier = periodsOf(device, issued, listed.times);
@@ -90,7 +90,10 @@ export class CarriedSerials {
     };
   }
 
-  /** Also covers what gives the places their meaning, since a chain can lose final blocks and a mesh change its periods. */
+  /**
+   * Also covers what gives the ordinals their meaning, since a chain can lose final blocks and a mesh change its
+   * periods.
+   */
   async #digest(file: Buffer, listed: ListedDevices): Promise<Buffer> {
     const [hash, block] = [createHash("sha256"), file.readDoubleBE(AT.block)];
     for (const part of [...this.#options.binding, JSON.stringify(listed.times)]) hash.update(part);
@@ -102,12 +105,12 @@ export class CarriedSerials {
   }
 }
 
-/** Returns the offset of the first place of this device or a later one. */
-function firstFrom(places: Places, index: number): number {
-  let [low, high] = [0, places.length];
+/** Returns the offset of the first ordinal of this device or a later one. */
+function firstFrom(ordinals: Ordinals, index: number): number {
+  let [low, high] = [0, ordinals.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (indexAt(places[middle] as number) < index) low = middle + 1;
+    if (indexAt(ordinals[middle] as number) < index) low = middle + 1;
     else high = middle;
   }
   return low;

@@ -406,10 +406,15 @@ export class FrostObjects {
     throw unknown(`head ${number} is not the newest one at this member`);
   }
 
-  async #list(kind: ListKind, number: number, single: Listed, { places }: Selection): Promise<Uint8Array | undefined> {
+  async #list(
+    kind: ListKind,
+    number: number,
+    single: Listed,
+    { ordinals }: Selection,
+  ): Promise<Uint8Array | undefined> {
     const { lists, signingStatus } = this.#options;
     const { finalised } = signingStatus.inOffice();
-    return lists.toSign(kind, this.#head(number), finalised, single, places);
+    return lists.toSign(kind, this.#head(number), finalised, single, ordinals);
   }
 
   #authority(generation: number): Uint8Array {

@@ -3,7 +3,7 @@ import { Pace } from "../../../base/runtime/pace.js";
 import type { ListedBit } from "../../../ledger/bitmap.js";
 import type { Batch, Fleet, Projection } from "../../../ledger/projection.js";
 import { type ListedDevice, isX509Offered, periodsOf } from "../../core/crl.js";
-import { type Places, indexAt, positionAt } from "../../core/crl-reports.js";
+import { type Ordinals, indexAt, positionAt } from "../../core/crl-reports.js";
 import type { DrlHead } from "../../core/drl.js";
 import type { CrlTimes, Lifetimes } from "../../core/periods.js";
 import { crlTimesOf } from "../issuing/fleet-periods.js";
@@ -80,17 +80,17 @@ export class ListedDevices {
     return this.#devices(word, this.ledger.projection.bitmap.listedSince(word, this.#baseBlock ?? 0));
   }
 
-  /** Yields the devices of each word. With `places`, it yields only their devices, each with its `positions`. */
-  async *selected(places?: Places): AsyncGenerator<{ readonly word: number; readonly devices: HeadDevice[] }> {
+  /** Yields the devices of each word. With `ordinals`, it yields only their devices, each with its `positions`. */
+  async *selected(ordinals?: Ordinals): AsyncGenerator<{ readonly word: number; readonly devices: HeadDevice[] }> {
     let at = 0;
     for await (const word of this.words()) {
-      if (places === undefined) {
+      if (ordinals === undefined) {
         yield { word, devices: await this.inWord(word) };
         continue;
       }
       const byIndex = new Map<number, number[]>();
-      for (let place; indexAt((place = places[at] ?? Infinity)) < (word + 1) * WORD_DEVICES; at++) {
-        const [index, position] = [indexAt(place), positionAt(place)];
+      for (let ordinal; indexAt((ordinal = ordinals[at] ?? Infinity)) < (word + 1) * WORD_DEVICES; at++) {
+        const [index, position] = [indexAt(ordinal), positionAt(ordinal)];
         if (byIndex.get(index)?.push(position) === undefined) byIndex.set(index, [position]);
       }
       if (byIndex.size === 0) continue;

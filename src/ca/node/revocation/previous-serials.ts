@@ -6,7 +6,7 @@
 import { type Clock, pause } from "../../../base/runtime/clock.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { KeyedQueues } from "../../../base/runtime/work-queue.js";
-import { type Places, placeOf, reportedBy } from "../../core/crl-reports.js";
+import { type Ordinals, ordinalOf, reportedBy } from "../../core/crl-reports.js";
 import { CRL_ROOM, CrlRoom, type FittedEntries } from "../../core/crl-room.js";
 import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
 import { type Entry, byDevice, deviceOf } from "../../record/entries.js";
@@ -35,7 +35,7 @@ interface Cut {
 }
 
 const isComplete = ({ crowded }: Answer): boolean => crowded.length === 0;
-const placesOf = (answers: readonly Answer[]): Places[] => answers.map(({ places }) => places);
+const ordinalsOf = (answers: readonly Answer[]): Ordinals[] => answers.map(({ ordinals }) => ordinals);
 
 export class PreviousSerials implements ReadAhead {
   gaps: readonly Gap[] = [];
@@ -89,9 +89,9 @@ export class PreviousSerials implements ReadAhead {
     // A cut answer cannot deny a serial: either t complete ones decide, or the devices that it affects stay unread.
     const complete = answers.filter(isComplete);
     const counted = complete.length >= quorum.t ? complete : answers;
-    const places = undenied(placesOf(counted), quorum);
-    this.doubtful += countDoubtful(placesOf(counted), quorum);
-    await this.#keep(listed, places);
+    const ordinals = undenied(ordinalsOf(counted), quorum);
+    this.doubtful += countDoubtful(ordinalsOf(counted), quorum);
+    await this.#keep(listed, ordinals);
     // Adopt a gap that more than f members have.
     this.gaps = unionOf(
       this.gaps,
@@ -106,8 +106,8 @@ export class PreviousSerials implements ReadAhead {
     this.#block = listed.head.blockNumber;
   }
 
-  async #keep(listed: ListedDevices, places: Places): Promise<void> {
-    for await (const { devices } of listed.selected(places)) {
+  async #keep(listed: ListedDevices, ordinals: Ordinals): Promise<void> {
+    for await (const { devices } of listed.selected(ordinals)) {
       for (const { index, positions = [], periods, quota } of devices) {
         const serials = positions.map((at) => (periods[Math.floor(at / quota)] as number) * quota + (at % quota));
         this.#used.set(index, [...new Set([...(this.#used.get(index) ?? []), ...serials])]);
@@ -125,10 +125,10 @@ export class PreviousSerials implements ReadAhead {
       const answer = await this.#ask(source, listed, { ...records, signal });
       if (answer === undefined) return;
       answers.push(answer);
-      const all = placesOf(answers);
-      // Fewer than t members cannot deny a serial, but those that more than f report keep their places in a full list.
+      const all = ordinalsOf(answers);
+      // Fewer than t members cannot deny a serial, but those that more than f report stay in a full list.
       if (all.length < quorum.t) return this.#keep(listed, reportedBy(quorum.f + 1, all));
-      const complete = placesOf(answers.filter(isComplete));
+      const complete = ordinalsOf(answers.filter(isComplete));
       if (complete.length >= quorum.t && countDoubtful(complete, quorum) === 0) return over.abort();
       // Not awaited, so that the reading ends once every member has answered or failed.
       void pause(clock.now() - started + GRACE_MILLISECONDS, signal, clock).then(() => over.abort());
@@ -167,7 +167,7 @@ export class PreviousSerials implements ReadAhead {
           [end, gaps, isSparse] = [page.end, limited(unionOf(gaps, own)), true];
         }
         for (const position of positionsOf(entries.get(index) ?? [], device, listed, this.#serialOf)) {
-          room.add(registrar, dropOrderOf(device, "recorded"), placeOf(index, position));
+          room.add(registrar, dropOrderOf(device, "recorded"), ordinalOf(index, position));
         }
       }
     }

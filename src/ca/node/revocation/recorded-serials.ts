@@ -5,7 +5,7 @@ import { Pace } from "../../../base/runtime/pace.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { periodsOf } from "../../core/crl.js";
-import { type Reported, placeOf, reportedBy } from "../../core/crl-reports.js";
+import { type Reported, ordinalOf, reportedBy } from "../../core/crl-reports.js";
 import { CrlRoom, type FittedEntries } from "../../core/crl-room.js";
 import { firstKeptPeriod } from "../../core/issuance-rules.js";
 import { type SerialOf, meshSerials } from "../../core/mesh-serials.js";
@@ -65,8 +65,8 @@ export async function recordedSerials(
       const used = positionsOf(entriesOf(index), device, listed, serialOf);
       for (const position of ahead?.positionsOf(device) ?? []) used.add(position);
       for (const position of used) {
-        room.add(registrar, sure, placeOf(index, position));
-        recorded.push(placeOf(index, position));
+        room.add(registrar, sure, ordinalOf(index, position));
+        recorded.push(ordinalOf(index, position));
       }
       if (room.isFull(registrar, doubtful)) continue;
       const possible = carried?.(device);
@@ -75,14 +75,14 @@ export async function recordedSerials(
       for (const gap of ahead?.hasRead(device) ? overlapOf(gaps, ahead.gaps) : gaps) {
         for (const position of await inGap(device, gap)) {
           if (possible?.includes(position) === false) continue;
-          if (!used.has(position)) room.add(registrar, doubtful, placeOf(index, position));
+          if (!used.has(position)) room.add(registrar, doubtful, ordinalOf(index, position));
           used.add(position);
         }
       }
     }
   }
   const fitted = room.fit();
-  return { ...fitted, recorded: reportedBy(2, [fitted.places, Float64Array.from(recorded).sort()]) };
+  return { ...fitted, recorded: reportedBy(2, [fitted.ordinals, Float64Array.from(recorded).sort()]) };
 }
 
 /**

@@ -13,7 +13,7 @@ import type { DrlHead } from "../../core/drl.js";
 import { type CrlEntry, crlEntryPieces, crlOfPieces } from "../../core/x509/x509-crl.js";
 import type { TickClock } from "../../../ledger/ticks.js";
 import { type ListedDevice, crlEntries, datedEntries, deltaBase, listChanges } from "../../core/crl.js";
-import { type Places, encodePlaces } from "../../core/crl-reports.js";
+import { type Ordinals, encodeOrdinals } from "../../core/crl-reports.js";
 import { FROST_KIND } from "../../../committee/core/member-messages.js";
 import { neededAuthority } from "../issuing/authority.js";
 import type { FinalisedBlock } from "../../../committee/node/published.js";
@@ -47,19 +47,19 @@ export class RevocationFiles {
   /**
    * Returns the TBSCertList of a head; undefined for a delta CRL whose base would be before the mesh began. @throws
    * SwarmkeepError `no-bundle` before the root has certified the group keys
-   * @param places the devices' serials; by default all possible ones
+   * @param ordinals the devices' serials; by default all possible ones
    */
   toSign(
     kind: ListKind,
     head: DrlHead,
     finalised: FinalisedBlock,
     single = NONE,
-    places?: Places,
+    ordinals?: Ordinals,
   ): Promise<Uint8Array | undefined> {
-    const digests = [single.digest, places && nativeSha256(encodePlaces(places))];
+    const digests = [single.digest, ordinals && nativeSha256(encodeOrdinals(ordinals))];
     const name = [kind, head.number, ...digests.map((digest) => digest && bytesToHex(digest))].join();
     return this.#made.remember(name, () => {
-      const list = this.#make(kind, head, finalised, single, places);
+      const list = this.#make(kind, head, finalised, single, ordinals);
       // Do not cache failures.
       list.catch(() => this.#made.delete(name));
       return list;
@@ -78,7 +78,7 @@ export class RevocationFiles {
     head: DrlHead,
     finalised: FinalisedBlock,
     single: Listed,
-    places: Places | undefined,
+    ordinals: Ordinals | undefined,
   ): Promise<Uint8Array | undefined> {
     const { projection, generation, meshId, ticks } = this.#options;
     const { authority } = neededAuthority(projection, generation);
@@ -89,7 +89,7 @@ export class RevocationFiles {
       base === undefined ? new ListedDevices(this.#options, head, undefined) : await this.devicesOf(head, finalised);
     const { times } = listed;
     const [added, removed]: [ListedDevice[], ListedDevice[]] = [[], []];
-    for await (const { word, devices } of listed.selected(places)) {
+    for await (const { word, devices } of listed.selected(ordinals)) {
       const before = base === undefined ? [] : await listed.atBase(word);
       const after = devices.filter(({ state }) => state !== STATE.released);
       const released = devices.filter(({ state }) => state === STATE.released);

@@ -16,7 +16,7 @@ import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import type { FrostSigning } from "../../../committee/node/published.js";
 import {
   MAXIMUM_REPORT_LENGTH,
-  type Places,
+  type Ordinals,
   type Reported,
   decodeCrlReport,
   encodeCrlReport,
@@ -70,10 +70,10 @@ interface Report extends Reported {
 export interface Selection {
   /** The digests of the reports. */
   readonly reports: readonly Uint8Array[] | undefined;
-  readonly places: Places | undefined;
+  readonly ordinals: Ordinals | undefined;
 }
 
-const ALL_POSSIBLE: Selection = { reports: undefined, places: undefined };
+const ALL_POSSIBLE: Selection = { reports: undefined, ordinals: undefined };
 
 /** Returns a function that runs `work` again only if it has failed. */
 function untilSuccess<T>(work: () => Promise<T>): () => Promise<T> {
@@ -134,8 +134,8 @@ export class SerialAgreement {
    */
   async accept(collector: number, digests: Selection["reports"]): Promise<Selection> {
     const selection = digests === undefined ? ALL_POSSIBLE : await this.#choiceOf(collector, digests);
-    const size = selection.places?.length ?? ((await this.#possible()) > TOLERATED_ENTRIES ? Infinity : 0);
-    const needed = size <= TOLERATED_ENTRIES ? size : ((await this.propose()).places?.length ?? Infinity);
+    const size = selection.ordinals?.length ?? ((await this.#possible()) > TOLERATED_ENTRIES ? Infinity : 0);
+    const needed = size <= TOLERATED_ENTRIES ? size : ((await this.propose()).ordinals?.length ?? Infinity);
     if (size <= needed + TOLERATED_ENTRIES) return (this.known.accepted = selection);
     throw refused(
       "list-inflated",
@@ -163,8 +163,8 @@ export class SerialAgreement {
       reports.set(seat, reported);
     }
     if (reports.size < quorum.t) throw this.#bad(`${reports.size} reports instead of ${quorum.t}`);
-    const { places } = await selectSerials(await this.#listed(), [...reports.values()], quorum);
-    return { reports: digests, places };
+    const { ordinals } = await selectSerials(await this.#listed(), [...reports.values()], quorum);
+    return { reports: digests, ordinals };
   }
 
   async #choose(): Promise<Selection & { readonly crowded: readonly string[] }> {
@@ -176,7 +176,7 @@ export class SerialAgreement {
     if (this.mayBeLong)
       await carried.keep(
         listed,
-        reports.map(({ places }) => places),
+        reports.map(({ ordinals }) => ordinals),
         committee.quorum,
       );
     const fitted = await selectSerials(listed, reports, committee.quorum);
@@ -206,7 +206,7 @@ export class SerialAgreement {
       open.delete(await Promise.race(open.values()));
       if (isShort && (outdated() > 0 || errors.some(isPending))) return undefined;
       if (this.#reports.size < t) continue;
-      const all = [...this.#reports.values()].map(({ places }) => places);
+      const all = [...this.#reports.values()].map(({ ordinals }) => ordinals);
       if (countDoubtful(all, { t, f }) <= TOLERATED_ENTRIES) return [...this.#reports.values()];
     }
     if (isShort) return undefined;

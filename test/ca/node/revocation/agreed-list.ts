@@ -31,6 +31,6 @@ export async function agreedList(members: Members): Promise<Uint8Array> {
     const record = { meshId, issued, gaps: gapsOf(issued.state) };
     reports.push(reports[stores.indexOf(issued)] ?? (await recordedSerials(listed, record)));
   }
-  const { places } = await selectSerials(listed, reports, quorumOf(n));
-  return (await lists.toSign(kind, head, finalised, undefined, places)) as Uint8Array;
+  const { ordinals } = await selectSerials(listed, reports, quorumOf(n));
+  return (await lists.toSign(kind, head, finalised, undefined, ordinals)) as Uint8Array;
 }

@@ -18,10 +18,10 @@ describe("the serials that a member carries over from an earlier CRL", () => {
   let ledger: YearLedger, whole: IssuedStore, lost: IssuedStore, path: string;
   const file = (key = "key") => new CarriedSerials({ path, binding: [seed(key)], log });
   const listed = () => ledger.newLists().devicesOf({ ...ledger.head }, ledger.finalised);
-  const exact = async () => (await recordedSerials(await listed(), { meshId, issued: whole, gaps: [] })).places;
+  const exact = async () => (await recordedSerials(await listed(), { meshId, issued: whole, gaps: [] })).ordinals;
   async function afterLoss(from: CarriedSerials | null = file()): Promise<Float64Array> {
     const carried = await from?.read(await listed());
-    return (await recordedSerials(await listed(), { meshId, issued: lost, gaps: [[0, Infinity]], carried })).places;
+    return (await recordedSerials(await listed(), { meshId, issued: lost, gaps: [[0, Infinity]], carried })).ordinals;
   }
   const expectAllPossible = async (from = file()) => expect(await afterLoss(from)).to.deep.equal(await afterLoss(null));
 

@@ -38,12 +38,12 @@ describe("the serials that a member reads ahead of a handover", () => {
     const [{ head, finalised }, lists, { signal }] = [ledger, ledger.newLists(), new AbortController()];
     const listed = await lists.devicesOf(head, finalised);
     await ahead.read(listed, { sources, quorum: quorumOf(sources.length), terms: ["previous"], signal });
-    const { places } = await recordedSerials(
+    const { ordinals } = await recordedSerials(
       listed,
       { meshId, issued, gaps: [[0, Infinity]], ahead },
       new CrlRoom(room),
     );
-    const list = await lists.toSign(FROST_KIND.crl, head, finalised, undefined, places);
+    const list = await lists.toSign(FROST_KIND.crl, head, finalised, undefined, ordinals);
     return decodeCrl(signX509(list as Uint8Array)).entries.map(({ serial }) => hexOf(serial));
   }
   beforeEach(async () => {
@@ -128,8 +128,8 @@ describe("the serials that a member reads ahead of a handover", () => {
     listed.inWord = (word) => reported(other, withGap, withGap, other).then(() => inWord(word));
     const during = await recordedSerials(listed, record);
     const afterwards = await recordedSerials(listed, record);
-    expect(afterwards.places.length).to.be.above(0);
-    expect(during.places).to.deep.equal(afterwards.places);
+    expect(afterwards.ordinals.length).to.be.above(0);
+    expect(during.ordinals).to.deep.equal(afterwards.ordinals);
   });
 
   describe("if answers exceed the room of a list", () => {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { decodeReported, encodeReported, indexAt, placeOf, positionAt } from "../../../../src/ca/core/crl-reports.js";
+import { decodeReported, encodeReported, indexAt, ordinalOf, positionAt } from "../../../../src/ca/core/crl-reports.js";
 import { CRL_ENTRY_BYTES, CRL_ROOM, CrlRoom } from "../../../../src/ca/core/crl-room.js";
 import { MAXIMUM_CRL_LENGTH, crlEntryPieces, decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
 import { FORM, IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
@@ -80,8 +80,8 @@ describe("a member's report for a CRL", () => {
       rows += entries.length;
       return entries;
     };
-    const { places } = await recordedSerials(await devices(), { meshId, issued, gaps: [] });
-    return { reported: [...places].map((place) => indexAt(place) - LARGE), rows };
+    const { ordinals } = await recordedSerials(await devices(), { meshId, issued, gaps: [] });
+    return { reported: [...ordinals].map((ordinal) => indexAt(ordinal) - LARGE), rows };
   }
 
   it("reads the certificates of a few listed devices, and not those of their neighbours", async () => {
@@ -114,13 +114,13 @@ describe("a member's report for a CRL", () => {
     await issued.certificates.store([issuedEntry(SMALL), ...twoCertificatesEach(300)]);
     ledger.flip("held", LARGE, 256);
     ledger.flip("revoked", LARGE + 256, 1);
-    const { places, crowded } = await recordedSerials(await devices(), { meshId, issued, gaps: [] }, new CrlRoom(5));
-    expect([...places].map(indexAt)).to.deep.equal([SMALL, LARGE, LARGE, LARGE + 256, LARGE + 256]);
+    const { ordinals, crowded } = await recordedSerials(await devices(), { meshId, issued, gaps: [] }, new CrlRoom(5));
+    expect([...ordinals].map(indexAt)).to.deep.equal([SMALL, LARGE, LARGE, LARGE + 256, LARGE + 256]);
     expect(crowded).to.deep.equal([ledger.projection.fleets.get(2n)?.registrar]);
-    const invented = Float64Array.of(placeOf(LARGE, 0), placeOf(LARGE + 256, 0));
-    const reports = [places, places, invented].map((one) => ({ places: one, recorded: one }));
+    const invented = Float64Array.of(ordinalOf(LARGE, 0), ordinalOf(LARGE + 256, 0));
+    const reports = [ordinals, ordinals, invented].map((one) => ({ ordinals: one, recorded: one }));
     const selected = await selectSerials(await devices(), reports, { t: 3, f: 1 }, 5);
-    expect(selected.places, "one member displaces nothing").to.deep.equal(places);
+    expect(selected.ordinals, "one member displaces nothing").to.deep.equal(ordinals);
   });
 
   it("displaces no certificate that another member has recorded by the serials of a gap", async () => {
@@ -131,8 +131,8 @@ describe("a member's report for a CRL", () => {
     await issued.certificates.store(twoCertificatesEach(100));
     const whole = await report([]);
     for (const others of [[whole], [whole, whole]]) {
-      const { places } = await selectSerials(await devices(), [copying, copying, ...others], { t: 3, f: 1 }, 1_000);
-      expect(whole.places.filter((place) => places.includes(place)).length).to.equal(200);
+      const { ordinals } = await selectSerials(await devices(), [copying, copying, ...others], { t: 3, f: 1 }, 1_000);
+      expect(whole.ordinals.filter((ordinal) => ordinals.includes(ordinal)).length).to.equal(200);
     }
   });
 
@@ -158,8 +158,8 @@ describe("a member's report for a CRL", () => {
     await rotate([1, 3, 4, 5]);
     await rotate([3, 4, 5, 6]);
     for (const number of [3, 5, 6]) {
-      const { places } = await recordedSerials(await devices(), { ...mesh.at(number), meshId, gaps: [] });
-      expect([...places].map(indexAt)).to.deep.equal([SMALL]);
+      const { ordinals } = await recordedSerials(await devices(), { ...mesh.at(number), meshId, gaps: [] });
+      expect([...ordinals].map(indexAt)).to.deep.equal([SMALL]);
     }
     expect((await mesh.record().certificatesOf(SMALL)).items, "a mark is not shown as a certificate").to.deep.equal([]);
   });
@@ -177,8 +177,8 @@ describe("a member's report for a CRL", () => {
     await mesh.rotate([3, 4, 5, 6]);
     await mesh.settled([3, 4, 5, 6], true);
     for (const number of [4, 5, 6]) {
-      const { places } = await recordedSerials(await devices(), { ...mesh.at(number), meshId, gaps: [] });
-      expect([...places].map((place) => [indexAt(place), positionAt(place) % 2])).to.deep.equal([[SMALL, 0]]);
+      const { ordinals } = await recordedSerials(await devices(), { ...mesh.at(number), meshId, gaps: [] });
+      expect([...ordinals].map((ordinal) => [indexAt(ordinal), positionAt(ordinal) % 2])).to.deep.equal([[SMALL, 0]]);
     }
     const { items } = await mesh.record().certificatesOf(SMALL);
     expect(items.map(({ serial }) => serial)).to.deep.equal([serialOf(issuedEntry(SMALL))]);

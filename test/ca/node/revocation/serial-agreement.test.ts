@@ -37,7 +37,7 @@ const NEVER = new AbortController().signal;
 const LISTS = ["crl", "deltaCrl"] as const;
 const CERTIFICATE = issuedEntry(SMALL);
 /** Serials of 1,000 devices that never enrolled. */
-const INVENTED = Float64Array.from({ length: 50_000 }, (_, i) => reports.placeOf(LARGE + Math.floor(i / 50), i % 50));
+const INVENTED = Float64Array.from({ length: 50_000 }, (_, i) => reports.ordinalOf(LARGE + Math.floor(i / 50), i % 50));
 
 describe("the serials of a CRL", function () {
   this.timeout(600_000);
@@ -94,8 +94,8 @@ describe("the serials of a CRL", function () {
   }
 
   /** Returns a report with the fourth member's signature. */
-  function lie(places: Float64Array, seat = 4): Uint8Array {
-    const packed = reports.encodeReported({ places, recorded: places });
+  function lie(ordinals: Float64Array, seat = 4): Uint8Array {
+    const packed = reports.encodeReported({ ordinals, recorded: ordinals });
     const signature = at(4).member.signer.barePartial(reports.reportToSign(ledger.head, seat, nativeSha256(packed)));
     return reports.encodeCrlReport({ seat, packed, signature });
   }
@@ -171,7 +171,7 @@ describe("the serials of a CRL", function () {
   });
 
   it("include a certificate that a dishonest signer denies, and no device that is not revoked", async () => {
-    const others = Float64Array.of(reports.placeOf(SMALL, 255), reports.placeOf(SMALL + 1, 0), 2 ** 47);
+    const others = Float64Array.of(reports.ordinalOf(SMALL, 255), reports.ordinalOf(SMALL + 1, 0), 2 ** 47);
     const list = await propose([await reportOf(1), await reportOf(2), lie(others)]);
     expect(await signed()).to.deep.equal([serialOf(CERTIFICATE)]);
     expect(list).to.deep.equal(readCrlFrame(at(1).list()).tbs);
@@ -188,7 +188,7 @@ describe("the serials of a CRL", function () {
 
   it("are built for only one choice of reports from each collector", async () => {
     const honest = [await reportOf(1), await reportOf(2)];
-    const codeWith = (place: number) => codeOf(propose([...honest, lie(Float64Array.of(place))]));
+    const codeWith = (ordinal: number) => codeOf(propose([...honest, lie(Float64Array.of(ordinal))]));
     expect([await codeWith(1), await codeWith(2), await codeWith(1)]).to.deep.equal(["done", "bad-reports", "done"]);
   });
 
@@ -258,8 +258,8 @@ describe("the serials of a CRL", function () {
     now += 29;
     expect(await codeOf(reportOf(1))).to.equal("reports-pending");
     now += 1;
-    const { places } = reports.decodeReported(reports.decodeCrlReport(await reportOf(1)).packed);
-    expect(reports.indexAt(places.at(-1) ?? 0)).to.equal(LARGE + 19_999);
+    const { ordinals } = reports.decodeReported(reports.decodeCrlReport(await reportOf(1)).packed);
+    expect(reports.indexAt(ordinals.at(-1) ?? 0)).to.equal(LARGE + 19_999);
     expect(await signed()).to.deep.equal([CERTIFICATE, ...entries].map(serialOf));
     expect(at(1).inheritance.isCopying).to.equal(true);
   });
