@@ -56,6 +56,32 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   "tpm-failed": "a command of the TPM tools has failed",
   "validators-outdated": "some validators do not support the change, or cannot be reached",
   "wrong-signer": "the file is signed by another device than the expected one",
+  "bad-change": "the change of a consortium's chain names an unknown node or fork, or is not possible",
+  "bad-copy": "`--copy-of` does not fit the invitation or the data folder",
+  "bad-filter": "a filter of the list of devices is invalid",
+  "bad-replacement": "the node of a consortium cannot be replaced in this way",
+  "conflicting-option": "fields of a request to the registrar exclude each other, or one needs another",
+  "ssh-request": "the SSH agent refuses a client's request",
+};
+
+const OF_ITS_CAUSE = "Follow the error's advice, which depends on the cause";
+/** Remedies of codes whose advice is always assembled at run time. */
+const REMEDIES: Readonly<Record<string, string>> = {
+  "bad-change": OF_ITS_CAUSE,
+  "bad-company-chain": OF_ITS_CAUSE,
+  "bad-contact": "Use one address in each, such as mailto:ops@example.com",
+  "bad-copy": OF_ITS_CAUSE,
+  "bad-filter": OF_ITS_CAUSE,
+  "bad-former-ca": OF_ITS_CAUSE,
+  "bad-profile-grant": "Use the form that the error names for this option",
+  "bad-replacement": OF_ITS_CAUSE,
+  "certificate-foreign":
+    "If the founder signed it from another copy of this folder, run `swarmkeep mesh root adopt`. Otherwise the root key is stolen",
+  "conflicting-option": OF_ITS_CAUSE,
+  "inventory-exists": "--replace discards the inventory; devices that the new list lacks lose their labels",
+  "key-kept": "Check the network and this device's clock: it needs the validators for a new key by then",
+  "ssh-request": OF_ITS_CAUSE,
+  "unsupported-contact": "Use one address in each, such as mailto:ops@example.com",
 };
 
 const QUOTES = ["'", '"', "`"];
@@ -148,7 +174,7 @@ function placesOf(source: string): Place[] {
       if (source[begin] === "{") depth--;
     }
     const object = source.slice(begin, endOfBlock(source, begin));
-    const advice = property(object, "advice");
+    const advice = property(object, "advice") || (REMEDIES[codes[0] as string] ?? "");
     if (advice === "") continue;
     const call = [...source.slice(Math.max(0, begin - 700), begin).matchAll(/\w+\(/g)];
     const message = call
@@ -201,8 +227,10 @@ const TABLES: readonly (readonly [file: string, table: string])[] = [
 const FEWEST_LETTERS = 9;
 
 function explained(place: Place): Place {
-  if (place.problem.replaceAll(/[^a-z]/gi, "").length >= FEWEST_LETTERS) return place;
   const problem = PROBLEMS[place.code];
+  // If message and advice are both parameters, the text that was found belongs to a neighbouring error.
+  const isOwn = !(problem !== undefined && place.code in REMEDIES);
+  if (isOwn && place.problem.replaceAll(/[^a-z]/gi, "").length >= FEWEST_LETTERS) return place;
   if (problem !== undefined) return { ...place, problem };
   throw new Error(`the message of ${place.code} states no cause: add one to PROBLEMS in ${import.meta.filename}`);
 }
@@ -218,6 +246,13 @@ export function errorsByFile(sources: string): Map<string, Place[]> {
   }
   for (const [file, table] of TABLES) {
     errors.set(file, [...(errors.get(file) ?? []), ...placesOfTable(read(file), table).map(explained)]);
+  }
+  const listed = new Set([...errors.values()].flat().map(({ code }) => code));
+  for (const name of files) {
+    for (const [, code = ""] of read(name).matchAll(/\bkind: "\w+",\s+code: "([a-z0-9-]+)"/g)) {
+      if (!listed.has(code))
+        throw new Error(`${code} has no literal advice: add it to REMEDIES in ${import.meta.filename}`);
+    }
   }
   return errors;
 }
