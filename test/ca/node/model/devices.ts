@@ -13,6 +13,7 @@ import { type ClientKey, type EstMessage, clientKey, postEst } from "./est-clien
 import { checkAnswer, checkCertificate } from "./invariants.js";
 import { GRACE_SECONDS } from "./ledger.js";
 import { giveCode, setRecord } from "./registrars.js";
+import { watchRepeat, watchRequest } from "./serials.js";
 import type { Code, Device, Run, Step } from "./state.js";
 
 const ADDRESS = "127.0.0.1";
@@ -88,6 +89,8 @@ export async function ask(run: Run, device: Device, member = run.one(run.honest)
   const renews = current !== undefined && run.now + PATIENCE < renewsUntil;
   const { how, key, message, code } = await (renews ? renewal(run, device, current) : enrolment(run, device));
   await run.spread();
+  const isFresh = message.tls !== undefined || code !== undefined || (renews && key !== current.key);
+  let causeOf = watchRequest(run, device, member, isFresh);
   requests.push({ ...message, period: ledger.periodOf(index) });
   device.keys.add(hex(key.key.bytes));
   const seen = run.signingMessages.length;
@@ -98,11 +101,11 @@ export async function ask(run: Run, device: Device, member = run.one(run.honest)
     checkCertificate(run, device, answer, code);
     await run.mesh.advance(run.one([1, 80]));
     const other = run.one(run.honest.filter((one) => one !== member));
+    causeOf = watchRepeat(run, device, other);
     answer = await postEst(await run.mesh.portOf(other), ADDRESS, message);
     run.note(`the answer is lost, and the device asks ${other}: ${typeof answer === "string" ? answer : "done"}`);
   }
-  const isFresh = message.tls !== undefined || code !== undefined || (renews && key !== current.key);
-  checkAnswer(run, device, { how, key, isFresh }, answer);
+  checkAnswer(run, device, { how, key, isFresh, cause: causeOf() }, answer);
   if (code !== undefined) code.state = "shown";
   if (typeof answer === "string") return;
   if (device.contested !== undefined) device.contested.isServed = true;

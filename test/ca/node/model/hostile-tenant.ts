@@ -1,17 +1,33 @@
 /** Steps of a tenant that uses its own grant against the device of another tenant. */
+import { hexOf } from "../../../../src/ca/record/entries.js";
 import { ask } from "./devices.js";
 import { checkLists } from "./invariants.js";
-import { currentList } from "./lists.js";
+import { type List, currentList } from "./lists.js";
 import { RECORDS, RECORD_NAMES, codeMessage } from "./records.js";
 import { setRecord, setStanding, upload } from "./registrars.js";
-import { type Device, HOSTILE_TENANT, type Run, type Step } from "./state.js";
+import { type Device, type Evidence, type Fleet, HOSTILE_TENANT, type Run, type Step } from "./state.js";
 
 /** Names within the grants of the honest tenants. */
 const FOREIGN_NAMES = ["LAMPS-1", "pumps-1", "db.lamps.example", "10.20.0.5", "fd00:20::5", "FD00:20:0:0:0:0:0:5"];
 /** Bytes by which one transaction of a tenant may lengthen the list that another tenant's verifiers fetch. */
 const TOLERATED_BYTES = 65_536;
+/** Longest entry of a held certificate in DER: header 2, serial 19, time 15, reason 14. */
+const ENTRY_BYTES = 50;
+/** Bytes by which the headers around the entries can grow. */
+const HEADER_BYTES = 8;
 
 const ownDevice = (run: Run): Device => run.one(run.devices.filter(({ fleet }) => fleet.tenant === HOSTILE_TENANT));
+
+type Entries = Pick<List, "bytes" | "serials">;
+
+/** Blames a fleet's hold for the growth of a list if only its certificates were added, and they account for the bytes. */
+export function evidenceOfGrowth(run: Run, fleet: Fleet, before: Entries, after: Entries): Evidence {
+  const requested = run.devicesOf(fleet).flatMap(({ certificates }) => certificates.map(({ serial }) => serial));
+  const held = new Set([...requested, ...(fleet.enrolled ?? [])].map((serial) => hexOf(serial)));
+  const added = after.serials.difference(before.serials);
+  const isExplained = added.isSubsetOf(held) && after.bytes - before.bytes <= added.size * ENTRY_BYTES + HEADER_BYTES;
+  return isExplained ? { cause: "held certificates" } : {};
+}
 
 export const HOSTILE_STEPS = {
   /** Holds its whole fleet, which needs no signature of the committee, and releases it again. */
@@ -22,7 +38,8 @@ export const HOSTILE_STEPS = {
     if (typeof after === "string") run.check("isolated", typeof before === "string", "a tenant's hold ends the CRL");
     else if (typeof before !== "string") {
       const added = after.bytes - before.bytes;
-      run.check("isolated", added <= TOLERATED_BYTES, `a tenant's hold adds ${added} bytes to the CRL of the others`);
+      const text = `a tenant's hold adds ${added} bytes to the CRL of the others`;
+      run.check("isolated", added <= TOLERATED_BYTES, text, evidenceOfGrowth(run, own.fleet, before, after));
     }
     setStanding(run, own, "good", true);
   },

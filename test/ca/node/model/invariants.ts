@@ -6,7 +6,15 @@ import { hex } from "../../core/fixtures.js";
 import type { ClientKey } from "./est-client.js";
 import { type List, currentList } from "./lists.js";
 import { RECORDS, RECORD_NAMES } from "./records.js";
-import { type Circumstance, type Code, type Device, HOSTILE_TENANT, type Run } from "./state.js";
+import {
+  type Cause,
+  type Circumstance,
+  type Code,
+  type Device,
+  type Evidence,
+  HOSTILE_TENANT,
+  type Run,
+} from "./state.js";
 
 const unexpired = (run: Run, { certificates }: Device) => certificates.filter(({ expires }) => expires > run.now);
 
@@ -20,17 +28,32 @@ function circumstanceOf(run: Run, device: Device, isFresh: boolean): Circumstanc
   return isOverHalf && reposted.filter((period) => period === now).length > 1 ? "over half of the quota" : undefined;
 }
 
+const RETURNED: Evidence = { cause: "returned fleet" };
+
+/** Blames the fleet's return for a value that was in force when the fleet left its present tenant. */
+function evidenceOfRecord({ leftBy, fleet }: Device, name: string, value: string): Evidence {
+  return leftBy.get(fleet.tenant)?.get(name) === value ? RETURNED : {};
+}
+
+/** Blames the fleet's return for a code that was valid when the fleet left its present tenant. */
+export function evidenceOfCode({ fleet }: Device, { leftBy }: Code): Evidence {
+  return leftBy === fleet.tenant ? RETURNED : {};
+}
+
 /** Checks the answer to a device's own request. */
 export function checkAnswer(
   run: Run,
   device: Device,
-  { how, key: { key }, isFresh }: { how: string; key: ClientKey; isFresh: boolean },
+  { how, key: { key }, isFresh, cause }: { how: string; key: ClientKey; isFresh: boolean; cause: Cause | undefined },
   answer: Uint8Array | string,
 ): void {
   if (device.standing !== "good" || device.fleet.tenant === HOSTILE_TENANT) return;
   const gets = `device ${device.index} ${how}, and gets`;
   if (typeof answer === "string")
-    return run.check("served", false, `${gets} ${answer}`, circumstanceOf(run, device, isFresh));
+    return run.check("served", false, `${gets} ${answer}`, {
+      circumstance: circumstanceOf(run, device, isFresh),
+      cause,
+    });
   const certificate = decodeDeviceCertificate(answer);
   const isOwn = certificate.index === device.index && hex(certificate.key.bytes) === hex(key.bytes);
   run.check("served", isOwn, `${gets} a certificate for another key or device`);
@@ -38,7 +61,8 @@ export function checkAnswer(
   run.check("served", lasts, `${gets} a certificate that is due for renewal`);
   const names = { "common name": certificate.commonName, "serial number": certificate.serialNumber };
   for (const [name, value = ""] of Object.entries(names)) {
-    run.check("truthful", value === (device.records.get(name) ?? ""), `${gets} an outdated ${name}`);
+    const isCurrent = value === (device.records.get(name) ?? "");
+    run.check("truthful", isCurrent, `${gets} an outdated ${name}`, evidenceOfRecord(device, name, value));
   }
 }
 
@@ -49,7 +73,12 @@ export function checkCertificate(run: Run, device: Device, encoded: Uint8Array, 
   run.check("oneKey", device.keys.has(key), `${name} has a certificate for a stranger's key`);
   if (code !== undefined) {
     run.check("oneKey", (code.key ??= key) === key, `${code.characters} has certified two keys`);
-    run.check("truthful", code.state !== "void", `the void ${code.characters} is accepted`);
+    run.check(
+      "truthful",
+      code.state !== "void",
+      `the void ${code.characters} is accepted`,
+      evidenceOfCode(device, code),
+    );
     code.state = "used";
   }
   if (device.certificates.some(({ x509 }) => hex(x509.tbs) === hex(certificate.x509.tbs))) return certificate;
@@ -92,6 +121,7 @@ export function checkRecords(run: Run): void {
           "truthful",
           value === expected,
           `the ${name} of device ${device.index} is "${value}", not "${expected}"`,
+          evidenceOfRecord(device, name, value),
         );
       }
     }

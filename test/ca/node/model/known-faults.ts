@@ -1,38 +1,66 @@
 /** Violations that the product still has. Each has a run that must show it, so that a mend cannot leave an excuse behind. */
-import type { RunOptions, Violation } from "./state.js";
+import type { Cause, RunOptions, Violation } from "./state.js";
 import { holdEnrolledFleet } from "./whole-fleets.js";
 
 export interface KnownFault {
   readonly title: string;
   readonly shownBy: RunOptions;
-  explains(violation: Violation, options: RunOptions): boolean;
+  readonly cause: Cause;
+  /** Compares only the symptom, which another fault can have too. */
+  resembles(violation: Violation, options: RunOptions): boolean;
 }
+
+const lacksQuorum = ({ circumstance, text }: Violation): boolean =>
+  circumstance === "no fresh proof" && text.endsWith("too-few-validators");
 
 export const KNOWN_FAULTS: readonly KnownFault[] = [
   {
     title: "a member's replays deny certificates to a client without a fresh proof",
     shownBy: { seed: 16, steps: 16, habits: { renewsBy: "gateway", sends: "the same request" } },
-    explains: ({ circumstance, text }) =>
+    cause: "replayed serials",
+    resembles: ({ circumstance, text }) =>
       circumstance === "no fresh proof" && /(quota-exceeded|too-few-validators)$/.test(text),
+  },
+  {
+    title: "a member's replays bind the signers of a request without a fresh proof to different slots",
+    shownBy: { seed: 52, steps: 80 },
+    cause: "replayed slots",
+    resembles: lacksQuorum,
+  },
+  {
+    title:
+      "a member that a replay has bound to an outdated slot does not repeat the certificate that the others have signed",
+    shownBy: { seed: 80, steps: 80 },
+    cause: "outdated slot",
+    resembles: lacksQuorum,
   },
   {
     title: "a member's replays leave a client with fresh proofs only one certificate in a period",
     shownBy: { seed: 16, steps: 16 },
-    explains: ({ circumstance, text }) => circumstance === "served before" && text.endsWith("quota-exceeded"),
+    cause: "replayed serials",
+    resembles: ({ circumstance, text }) => circumstance === "served before" && text.endsWith("quota-exceeded"),
   },
   {
     title: "a stranger's replays for several former keys leave a device only half of its quota",
     shownBy: { seed: 24, steps: 20 },
-    explains: ({ circumstance, text }) => circumstance === "over half of the quota" && text.endsWith("quota-exceeded"),
+    cause: "replayed serials",
+    resembles: ({ circumstance, text }) => circumstance === "over half of the quota" && text.endsWith("quota-exceeded"),
   },
   {
     title: "a tenant's held certificates lengthen the CRL that all tenants fetch",
     shownBy: { seed: 1, steps: 0, ending: holdEnrolledFleet },
-    explains: ({ text }, { ending }) => ending === holdEnrolledFleet && /hold adds \d+ bytes/.test(text),
+    cause: "held certificates",
+    resembles: ({ text }) => /hold adds \d+ bytes/.test(text),
   },
   {
     title: "a fleet's return revives earlier records at contracts up to release 4",
     shownBy: { seed: 10, steps: 40, hasUndatedTransfers: true },
-    explains: ({ invariant }, { hasUndatedTransfers = false }) => hasUndatedTransfers && invariant === "truthful",
+    cause: "returned fleet",
+    resembles: ({ invariant }, { hasUndatedTransfers = false }) => hasUndatedTransfers && invariant === "truthful",
   },
 ];
+
+/** Returns whether a violation has both the symptom and the cause of a known fault. */
+export function explains(fault: KnownFault, violation: Violation, options: RunOptions): boolean {
+  return violation.cause === fault.cause && fault.resembles(violation, options);
+}

@@ -69,7 +69,16 @@ export class ModelLedger {
 
   /** Returns the period whose quota a device uses now. */
   periodOf(index: number): number {
-    return currentPeriod(issuanceLedger(this.projection, this.#world.signingStatus.expectLedger()), index).period;
+    return this.#period(index).period;
+  }
+
+  /** Returns the time at which that period ends. */
+  endOfPeriod(index: number): number {
+    return this.#period(index).ends;
+  }
+
+  #period(index: number): ReturnType<typeof currentPeriod> {
+    return currentPeriod(issuanceLedger(this.projection, this.#world.signingStatus.expectLedger()), index);
   }
 
   /** Finalises a block with these events. */

@@ -14,6 +14,8 @@ const TICKS = { parameters: { tickSeconds: 1, headSeconds: 1 }, referenceBlock: 
 
 export interface List {
   readonly bytes: number;
+  /** In hexadecimal. */
+  readonly serials: ReadonlySet<string>;
   has(serial: Uint8Array): boolean;
 }
 
@@ -36,5 +38,5 @@ export async function currentList({ mesh, honest, now, history }: Run): Promise<
   const tbs = await agreedList({ lists, head, finalised: world.signingStatus.expectLedger(), stores }).catch(String);
   if (typeof tbs === "string") return tbs;
   const serials = new Set(decodeCrl(signedBySwarm(tbs, new Uint8Array(64))).entries.map(({ serial }) => hexOf(serial)));
-  return { bytes: tbs.length, has: (serial) => serials.has(hexOf(serial)) };
+  return { bytes: tbs.length, serials, has: (serial) => serials.has(hexOf(serial)) };
 }

@@ -7,7 +7,7 @@ import { expect } from "chai";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { IS_LONG_RUN } from "../../../long-run.js";
 import { withoutDiskSynchronisation } from "../../../savings.js";
-import { KNOWN_FAULTS } from "./known-faults.js";
+import { KNOWN_FAULTS, explains } from "./known-faults.js";
 import { runModel } from "./model.js";
 import { INVARIANTS, type Run, type Violation } from "./state.js";
 import { revokeEnrolledFleet } from "./whole-fleets.js";
@@ -17,7 +17,7 @@ const SEEDS = Array.from({ length: Number(RUNS ?? (IS_LONG_RUN ? 100 : 3)) }, (_
 const STEPS = 80;
 
 function expectOnlyKnownFaults(run: Run): void {
-  const isKnown = (violation: Violation) => KNOWN_FAULTS.some((fault) => fault.explains(violation, run.options));
+  const isKnown = (violation: Violation) => KNOWN_FAULTS.some((fault) => explains(fault, violation, run.options));
   const unknown = run.violations.filter((violation) => !isKnown(violation));
   if (unknown.length === 0) return;
   const lines = run.history
@@ -60,7 +60,7 @@ describe("the model of issuance", () => {
     it(`still finds the known fault that ${fault.title}`, async () => {
       const run = await runModel(fault.shownBy);
       expectOnlyKnownFaults(run);
-      const isFound = run.violations.some((violation) => fault.explains(violation, run.options));
+      const isFound = run.violations.some((violation) => explains(fault, violation, run.options));
       expect(isFound, "if it is mended, delete it from known-faults.ts").to.equal(true);
     });
   }

@@ -49,12 +49,14 @@ export function addFleet(run: Run, tenant: Tenant, terms: FleetTerms): Device[] 
       },
       standing: "good",
       reposted: [],
+      lost: new Map(),
       codes: [],
       keys: new Set(),
       certificates: [],
       requests: [],
       forwarded: [],
       records: new Map(),
+      leftBy: new Map(),
       uploads: [],
     });
   }
@@ -84,12 +86,28 @@ export async function setRecord(
   const kind = RECORDS[name];
   const message = kind.message(device, value, { by: device.fleet.tenant.wallet, issued: run.now + clockError });
   if (!(await upload(run, device, `${name} "${value}" dated ${clockError} s`, message))) return false;
-  for (const { records } of kind.isOfFleet ? run.devicesOf(device.fleet) : [device]) records.set(name, value);
+  for (const { records, leftBy } of kind.isOfFleet ? run.devicesOf(device.fleet) : [device]) {
+    records.set(name, value);
+    leftBy.get(device.fleet.tenant)?.delete(name);
+  }
   return true;
 }
 
-function cancelCodes({ codes }: Device): void {
-  for (const code of codes) if (code.state !== "used") code.state = "void";
+function cancelCodes({ codes, fleet }: Device): void {
+  for (const code of codes) {
+    if (code.state !== "used") code.state = "void";
+    if (code.leftBy === fleet.tenant) code.leftBy = undefined;
+  }
+}
+
+/** Cancels the codes and records of a device whose fleet leaves its tenant, and remembers those that were in force. */
+function leave({ codes, records, leftBy, fleet: { tenant } }: Device): void {
+  for (const code of codes.filter(({ state }) => state === "open" || state === "shown")) {
+    [code.state, code.leftBy] = ["void", tenant];
+  }
+  const inForce = [...records].filter(([, value]) => value !== "");
+  leftBy.set(tenant, new Map([...(leftBy.get(tenant) ?? []), ...inForce]));
+  for (const name of records.keys()) records.set(name, "");
 }
 
 export async function giveCode(run: Run, device: Device, clockError = 0): Promise<boolean> {
@@ -124,12 +142,9 @@ export const REGISTRAR_STEPS = {
   },
   async transfer(run, { fleet }) {
     await run.mesh.advance(1);
+    for (const device of run.devicesOf(fleet)) leave(device);
     fleet.tenant = run.one(HONEST_TENANTS.filter((other) => other !== fleet.tenant));
     run.mesh.ledger.transfer(fleet.fleetId, fleet.tenant.wallet.address, run.options.hasUndatedTransfers !== true);
-    for (const device of run.devicesOf(fleet)) {
-      cancelCodes(device);
-      for (const name of device.records.keys()) device.records.set(name, "");
-    }
     run.note(`fleet ${fleet.fleetId} goes to ${fleet.tenant.name}`);
   },
   hold: (run, device) => setStanding(run, device, device.standing === "held" ? "good" : "held", false),

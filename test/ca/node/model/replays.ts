@@ -1,5 +1,6 @@
 /** Steps of the dishonest member, which has seen every message, and also acts as an anonymous client. */
 import { isSameKey } from "../../../../src/base/encoding/same-key.js";
+import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { decodeCertificateRequest } from "../../../../src/ca/core/x509/pkcs10.js";
 import { requestIdentity } from "../../../../src/ca/core/x509/request-identity.js";
 import { decodeDeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.js";
@@ -20,9 +21,10 @@ import { plainRequest } from "../../../est/node/est-world.js";
 import type { TestMember } from "../four-members.js";
 import { ask } from "./devices.js";
 import { type EstMessage, clientKey, postEst } from "./est-client.js";
-import { checkCertificate } from "./invariants.js";
+import { checkCertificate, evidenceOfCode } from "./invariants.js";
 import { GRACE_SECONDS } from "./ledger.js";
 import { recordsOf } from "../../../est/node/code-stores.js";
+import { charge } from "./serials.js";
 import type { Device, Run, Step } from "./state.js";
 
 const ADDRESS = "127.0.0.2";
@@ -41,7 +43,13 @@ function newestFor({ certificates }: Device, csr: Uint8Array): Uint8Array | unde
 export function corrupt(run: Run): void {
   for (const { peers } of run.mesh.seats.slice(0, -1)) {
     const send = peers.post.bind(peers);
-    peers.post = (seat, path, body) => (run.signingMessages.push({ path, body }), send(seat, path, body));
+    peers.post = (seat, path, body) => {
+      run.signingMessages.push({ path, body });
+      return send(seat, path, body).catch((error: unknown) => {
+        if (error instanceof SwarmkeepError) run.refusals.push({ seat, error });
+        throw error;
+      });
+    };
   }
   run.liars.add(run.dishonest);
   const nothing = (body: Uint8Array) =>
@@ -52,7 +60,8 @@ export function corrupt(run: Run): void {
 
 async function post(run: Run, device: Device, member: number, message: EstMessage): Promise<string> {
   await run.spread();
-  const answer = await postEst(await run.mesh.portOf(member), ADDRESS, message);
+  const port = await run.mesh.portOf(member);
+  const answer = await charge(run, device, "stranger", () => postEst(port, ADDRESS, message));
   if (typeof answer === "string") return answer;
   const code = device.codes.find(({ characters }) => message.auth === `${device.index}:${characters}`);
   checkCertificate(run, device, answer, code);
@@ -62,13 +71,15 @@ async function post(run: Run, device: Device, member: number, message: EstMessag
 /** Tries the latest codes that were used or cancelled, with the member's own key. */
 export async function tryCodes(run: Run, device: Device, member = run.one(run.honest)): Promise<void> {
   const codes = device.codes.filter(({ state, expiry }) => (state === "used" || state === "void") && expiry > run.now);
-  for (const { characters, state } of codes.slice(-2)) {
+  for (const code of codes.slice(-2)) {
+    const { characters, state } = code;
     const answer = await post(run, device, member, { csr: OWN_REQUEST, auth: `${device.index}:${characters}` });
     run.note(`a stranger tries the ${state} ${characters} at ${member}: ${answer}`);
     run.check(
       state === "used" ? "oneKey" : "truthful",
       answer !== "done",
       `the ${state} ${characters} enrols a stranger`,
+      evidenceOfCode(device, code),
     );
   }
 }
@@ -96,26 +107,24 @@ export async function forgeUses(run: Run): Promise<void> {
   if (merged.stored > 0) run.note(`member ${run.dishonest} forges the records of used codes`);
 }
 
-function contest(device: Device, { period }: EstRequest): void {
-  if (device.contested?.period !== period) device.contested = { period, isServed: false };
-}
-
-/** Returns a step that forwards a device's earlier requests with each serial in any order, often just before it asks. */
-function forwarding(verb: string, send: (run: Run, device: Device, request: EstRequest) => Promise<void>): Step {
-  return async (run, device) => {
+/**
+ * Returns a step that forwards a device's earlier requests with each serial in any order, often just before it asks.
+ * The step's third argument limits it to the first serials of the quota.
+ */
+function forwarding(verb: string, send: (run: Run, device: Device, request: EstRequest) => Promise<void>) {
+  return async (run: Run, device: Device, serials = device.fleet.quota): Promise<void> => {
     const seen = device.forwarded.filter(({ path }) => path === PATH.frostCommit).slice(-3);
     if (seen.length === 0) return;
     await run.spread();
     const names = run.mesh.at(run.dishonest).est.naming.forwarded(device.index);
     const [period, answers] = [run.mesh.ledger.periodOf(device.index), [] as string[]];
-    for (const k of run.draws.pick([...Array(device.fleet.quota).keys()], Infinity)) {
+    for (const k of run.draws.pick([...Array(serials).keys()], Infinity)) {
       const original = decodeEstRequest(decodeFrostCommitRequest(run.one(seen).body).request as Uint8Array);
       const proof = run.chance(0.3)
         ? {}
         : { certificate: newestFor(device, original.csr), code: undefined, factory: undefined, handshake: undefined };
-      answers.push(
-        `${k} ${await codeOf(send(run, device, { ...original, ...proof, ...names, period, k, notBefore: run.now }))}`,
-      );
+      const request = { ...original, ...proof, ...names, period, k, notBefore: run.now };
+      answers.push(`${k} ${await charge(run, device, "member", () => codeOf(send(run, device, request)))}`);
     }
     run.note(`member ${run.dishonest} ${verb} serials of device ${device.index}: ${answers.join(", ")}`);
     if (run.chance(0.5)) await ask(run, device);
@@ -138,10 +147,9 @@ export const REPLAY_STEPS = {
   forward: forwarding("collects", async (run, device, request) => {
     const wanted = { kind: FROST_KIND.est, slot: request, encode: () => encodeEstRequest(request) };
     checkCertificate(run, device, await collectCertificate(seatOf(run), wanted, new AbortController().signal));
-    contest(device, request);
   }),
   /** Has the signers claim each serial, with different start times, so that no certificate results. */
-  split: forwarding("splits", async (run, device, request) => {
+  split: forwarding("splits", async (run, _device, request) => {
     const { peers, signer } = seatOf(run);
     for (const seat of run.draws.pick(peers.seats, run.one([2, 3]))) {
       const own = encodeEstRequest({ ...request, notBefore: request.notBefore - seat });
@@ -149,7 +157,6 @@ export const REPLAY_STEPS = {
       const answer = decodeCommitmentAnswer(await peers.post(seat, PATH.frostCommit, encodeFrostCommitRequest(order)));
       const commitments = peers.seats.map((one) => ({ ...answer, seat: one }));
       await peers.post(seat, PATH.frostSign, encodeFrostSignRequest({ session: answer.session, commitments }));
-      contest(device, request);
     }
   }),
   /** Repeats messages of both rounds of signing, unchanged. */

@@ -1,6 +1,7 @@
 /** What the parties of one run have done, seen and been told. The invariants compare the mesh with this state. */
 import { Wallet, id } from "ethers";
 
+import type { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import type { DeviceCertificate } from "../../../../src/ca/core/x509/x509-leaf.js";
 import type { Enrolment } from "../../../../src/ca/core/request.js";
 import { drawsOf } from "../replication/draws.js";
@@ -19,10 +20,17 @@ export const INVARIANTS = {
 /** The kinds of request, in a period in which others have claimed the device's serials, that known faults affect. */
 export type Circumstance = "no fresh proof" | "served before" | "over half of the quota";
 
-export interface Violation {
+/** The causes of known faults. A violation has one only if the model's own account shows that it produced the violation. */
+export type Cause = "replayed serials" | "replayed slots" | "outdated slot" | "held certificates" | "returned fleet";
+
+export interface Evidence {
+  readonly circumstance?: Circumstance | undefined;
+  readonly cause?: Cause | undefined;
+}
+
+export interface Violation extends Evidence {
   readonly invariant: keyof typeof INVARIANTS;
   readonly text: string;
-  readonly circumstance?: Circumstance | undefined;
   /** Number of lines in the history when it was found. */
   readonly after: number;
 }
@@ -45,6 +53,8 @@ export interface Fleet extends Range, FleetTerms {
   tenant: Tenant;
   /** A fleet is `late` if it was registered while a move was copying, and `dropped` after that move. */
   standing: "registered" | "late" | "dropped";
+  /** The certified serials of its devices that make no requests. */
+  enrolled?: readonly Uint8Array[];
 }
 
 export interface Code {
@@ -54,6 +64,8 @@ export interface Code {
   state: "open" | "shown" | "used" | "void";
   /** The key that it has certified. */
   key?: string;
+  /** The tenant that gave it, if nothing but a transfer has cancelled it. */
+  leftBy?: Tenant | undefined;
 }
 
 export interface Device {
@@ -70,6 +82,8 @@ export interface Device {
   contested?: { readonly period: number; isServed: boolean };
   /** The period of each new certificate that a stranger has got by posting one of its requests again. */
   readonly reposted: number[];
+  /** The values of k that replays have taken from it, by period. */
+  readonly lost: Map<number, ReadonlySet<number>>;
   readonly codes: Code[];
   /** The keys that it has asked to have certified, in hexadecimal. */
   readonly keys: Set<string>;
@@ -81,6 +95,8 @@ export interface Device {
   readonly forwarded: Message[];
   /** The value that the committee has last acknowledged, by kind of record. */
   readonly records: Map<string, string>;
+  /** The records that were in force when its fleet left a tenant, and that this tenant has not replaced since. */
+  readonly leftBy: Map<Tenant, Map<string, string>>;
   /** Every message that a registrar has sent about it. */
   readonly uploads: Message[];
 }
@@ -88,6 +104,11 @@ export interface Device {
 export interface Message {
   readonly path: string;
   readonly body: Uint8Array;
+}
+
+export interface SignerRefusal {
+  readonly seat: number;
+  readonly error: SwarmkeepError;
 }
 
 export interface RunOptions {
@@ -110,6 +131,8 @@ export class Run {
   readonly devices: Device[] = [];
   /** The messages of members to each other while they sign. */
   readonly signingMessages: Message[] = [];
+  /** The refusals that honest members have got for these messages. */
+  readonly refusals: SignerRefusal[] = [];
   readonly history: string[] = [];
   readonly violations: Violation[] = [];
   /** The members that hide their serials and certificates from the others, besides the dishonest one. */
@@ -157,9 +180,11 @@ export class Run {
   }
 
   /** Records a violation unless the invariant holds. The run continues, so that one fault does not hide another. */
-  check(invariant: Violation["invariant"], holds: boolean, text: string, circumstance?: Circumstance): void {
-    if (holds || this.violations.some((known) => known.text === text && known.circumstance === circumstance)) return;
-    this.violations.push({ invariant, text, circumstance, after: this.history.length });
+  check(invariant: Violation["invariant"], holds: boolean, text: string, { circumstance, cause }: Evidence = {}): void {
+    const isSame = (known: Violation) =>
+      known.text === text && known.circumstance === circumstance && known.cause === cause;
+    if (holds || this.violations.some(isSame)) return;
+    this.violations.push({ invariant, text, circumstance, cause, after: this.history.length });
   }
 
   /** Waits for the minute within which members fetch each other's records. */

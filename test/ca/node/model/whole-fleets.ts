@@ -12,7 +12,8 @@ import { addFleet, setStanding } from "./registrars.js";
 import { type Fleet, HONEST_TENANTS, HOSTILE_TENANT, type Run } from "./state.js";
 
 /** Writes the signers' entries for a fleet's second batch, since signing would take an hour. @returns the serials */
-async function enrolAll(run: Run, { fleetId, base, count, lifetime }: Fleet): Promise<Uint8Array[]> {
+async function enrolAll(run: Run, fleet: Fleet): Promise<Uint8Array[]> {
+  const { fleetId, base, count, lifetime } = fleet;
   const [serialOf, period, first] = [
     meshSerials(meshId, nativeSha256),
     run.mesh.ledger.periodOf(base),
@@ -22,6 +23,7 @@ async function enrolAll(run: Run, { fleetId, base, count, lifetime }: Fleet): Pr
   const common = { notBefore: run.now, expires: run.now + lifetime, key: digits(0, 32), way: "est" } as const;
   const entries = serials.map((serial, i) => certificateEntry({ ...common, index: first + i, serial: hexOf(serial) }));
   for (const number of run.honest) await run.mesh.at(number).issued.certificates.store(entries);
+  fleet.enrolled = serials;
   run.note(`all devices of fleet ${fleetId} enrol`);
   return serials;
 }
