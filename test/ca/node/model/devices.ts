@@ -101,7 +101,7 @@ export async function ask(run: Run, device: Device, member = run.one(run.honest)
     checkCertificate(run, device, answer, code);
     await run.mesh.advance(run.one([1, 80]));
     const other = run.one(run.honest.filter((one) => one !== member));
-    causeOf = watchRepeat(run, device, other);
+    causeOf = watchRepeat(run, device, other, isFresh);
     answer = await postEst(await run.mesh.portOf(other), ADDRESS, message);
     run.note(`the answer is lost, and the device asks ${other}: ${typeof answer === "string" ? answer : "done"}`);
   }

@@ -1,6 +1,7 @@
 /** Injects other faults with the symptoms of the known ones into real validators. The model must not excuse them. */
 import { expect } from "chai";
 
+import { refused } from "../../../../src/base/statements/errors.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { Replacements, withoutDiskSynchronisation } from "../../../savings.js";
 import { ask } from "./devices.js";
@@ -107,6 +108,14 @@ const VICTIMS: readonly Victim[] = [
   },
 ];
 
+const OUTAGE = { answer: "too-few-validators", error: new Error("no connection") };
+const OVER_QUOTA = { answer: "quota-exceeded", error: refused("quota-exceeded", "the quota is used up", "Wait.") };
+const FAILURES = [
+  { when: "to a first attempt", isRepeat: false, ...OUTAGE },
+  { when: "to a repeated request", isRepeat: true, ...OUTAGE },
+  { when: "to a repeated request", isRepeat: true, ...OVER_QUOTA },
+];
+
 describe("the known faults of the model of issuance", () => {
   withoutDiskSynchronisation();
   afterEach(removeScratchFolders);
@@ -130,26 +139,23 @@ describe("the known faults of the model of issuance", () => {
     });
   }
 
-  for (const [when, isRepeat] of [
-    ["at a first attempt", false],
-    ["after a lost answer", true],
-  ] as const) {
-    it(`a missing quorum ${when} is not excused if the signers fail for another reason than replays`, async () => {
+  for (const { when, isRepeat, answer, error } of FAILURES) {
+    it(`the answer ${answer} ${when} is not excused if the signers fail for a reason other than replays`, async () => {
       const [{ habits, circumstance, prepare }] = VICTIMS as [Victim];
       const run = await runScript({ habits }, async (one, device) => {
         await prepare(one, device);
         await one.mesh.advance(80);
         await setRecord(one, device, "common name", `${device.fleet.tenant.name}-new`);
-        const disconnect = (): true => {
-          for (const { peers } of one.mesh.seats) peers.post = () => Promise.reject(new Error("no connection"));
+        const breakSigners = (): true => {
+          for (const { peers } of one.mesh.seats) peers.post = () => Promise.reject(error);
           return true;
         };
         // The only chance that a request draws is that of a lost answer.
-        if (isRepeat) one.chance = disconnect;
-        else disconnect();
+        if (isRepeat) one.chance = breakSigners;
+        else breakSigners();
         await ask(one, device);
       });
-      expectNoExcuse(run, /gets too-few-validators$/, circumstance);
+      expectNoExcuse(run, new RegExp(`gets ${answer}$`), circumstance);
       expect(run.history.at(-1)?.includes("the answer is lost")).to.equal(isRepeat);
     });
   }

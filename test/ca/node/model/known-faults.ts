@@ -35,6 +35,13 @@ export const KNOWN_FAULTS: readonly KnownFault[] = [
     resembles: lacksQuorum,
   },
   {
+    title:
+      "a member that has claimed a certificate's serial for a replay does not let the others repeat that certificate",
+    shownBy: { seed: 48, steps: 80 },
+    cause: "rival claim",
+    resembles: ({ circumstance, text }) => circumstance === "no fresh proof" && text.endsWith("quota-exceeded"),
+  },
+  {
     title: "a member's replays leave a client with fresh proofs only one certificate in a period",
     shownBy: { seed: 16, steps: 16 },
     cause: "replayed serials",

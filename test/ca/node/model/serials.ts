@@ -101,12 +101,23 @@ export function watchRequest(run: Run, device: Device, contacted: number, isFres
 }
 
 /**
- * Does the same before a device repeats a request that was served, and so needs no further serial. The cause is that
- * the contacted member has proposed the slot of a replay, whose start time more than f signers have refused.
+ * Does the same before a device repeats a request that was served, and so needs no further serial. Both causes are a
+ * replay's claim at the contacted member. More than f signers refuse its start time; or they name another start time
+ * for its serial, and no further serial is left.
  */
-export function watchRepeat(run: Run, device: Device, contacted: number): () => Cause | undefined {
+export function watchRepeat(run: Run, device: Device, contacted: number, isFresh: boolean): () => Cause | undefined {
   const [starts, haveRefused] = [replayedStarts(run, contacted, device), watchSigners(run)];
+  const lost = device.lost.get(run.mesh.ledger.periodOf(device.index));
+  const replayed = claimedAt(run, contacted, device).filter((k) => lost?.has(k));
+  const isExhausted = lacksSerials(run, device, contacted, isFresh);
   const isOutdated = ({ error: { code, details } }: SignerRefusal) =>
     code === "clock-skew" && starts.includes(Number(details["notBefore"]));
-  return () => (haveRefused(isOutdated) ? "outdated slot" : undefined);
+  const isRival = ({ error: { code, details } }: SignerRefusal) =>
+    code === "request-used" &&
+    replayed.includes(Number(details["k"])) &&
+    !starts.includes(Number(details["notBefore"]));
+  return () => {
+    if (haveRefused(isOutdated)) return "outdated slot";
+    return isExhausted && haveRefused(isRival) ? "rival claim" : undefined;
+  };
 }
