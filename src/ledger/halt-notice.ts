@@ -68,8 +68,14 @@ export async function isConsortium(endpoint: JsonRpc, newest: number): Promise<b
     v.fieldsOf(await endpoint.send("eth_getBlockByNumber", [`0x${number.toString(16)}`, false]))[
       "parentBeaconBlockRoot"
     ];
-  const root = await rootOf(newest);
-  return Number(root) > 0 && root === (await rootOf(Math.max(0, newest - 1)));
+  let root = await rootOf(newest);
+  // On an idle ledger, a change of the roster stays in the newest block, so earlier blocks count too.
+  for (let number = newest - 1; Number(root) > 0 && number >= Math.max(0, newest - EARLIER_BLOCKS); number--) {
+    const earlier = await rootOf(number);
+    if (earlier === root) return true;
+    root = earlier;
+  }
+  return false;
 }
 
 async function checkFrom(endpoint: JsonRpc, newest: number, clock: Clock): Promise<HaltCheck> {

@@ -41,6 +41,12 @@ describe("a command whose transaction waits", () => {
     expect(await warningsIn(35, 8, 0, () => "0x00"), "a development chain").to.deep.equal([]);
   });
 
+  it("a consortium's ledger is recognised although its newest block has changed the roster", async () => {
+    const roster = (number: number): string => `0x${(number < 100 ? "ab" : "cd").repeat(32)}`;
+    expect((await warningsIn(35, 8, 0, roster)).join()).to.contain("no block for 25 s");
+    expect(await warningsIn(35, 8, 0), "a chain whose root changes with each block").to.deep.equal([]);
+  });
+
   it("stays silent while blocks come, for a few missed slots, and after the wait", async () => {
     expect(await warningsIn(300, 12, Infinity)).to.deep.equal([]);
     expect(await warningsIn(60, 12, 0)).to.deep.equal([]);
