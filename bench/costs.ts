@@ -189,7 +189,8 @@ function attestationSection(gas: (operation: string) => number, headsPerDay: num
 
 Attestation records are logged on the ledger in batches. A batch costs ${grouped(gas("attestSingle"))} gas and has ${bytes.batch} bytes, for 1 to ${grouped(MAXIMUM_BATCH)} records. A batch can be sent only when the previous one is final. It is sent in the next
 interval of \`headSeconds\` in which records are waiting, or as soon as possible after a batch of ${grouped(PAGE_RECORDS)} or more. The chain's longest time to finality therefore limits how many records the
-whole mesh can log. A member that misses its turn delays the batch until finality next advances, which takes 384 s on Ethereum.
+whole mesh can log. A member that is first in the stagger and does not act delays the batch until finality next
+advances, which takes 384 s on Ethereum.
 
 ${table(["`--chain`", "finality, s", "batches a day", "records a day"], capacities)}
 A hold or release costs at most ${grouped(gas("attestEnforceOf1M"))} gas and ${grouped(bytes.hold)} bytes among a million devices, for up to 256
