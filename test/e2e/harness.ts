@@ -2,7 +2,6 @@
  * A mesh of real processes in a separate folder: a chain, validators as `swarmkeep validator run`, founded with an
  * operator's commands. It uses only loopback, and ends with the tests.
  */
-import { X509Certificate } from "node:crypto";
 import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -279,7 +278,6 @@ export class ScenarioMesh {
    */
   async #untilReady(): Promise<void> {
     const [block, { members }] = [await this.ledger.endpoint.newestBlock(), await this.clients()];
-    const root = new X509Certificate(this.mesh.rootCertificate).toString();
     for (const validator of this.validators.filter(({ isUp }) => isUp)) {
       const { number, account, host, estPort } = validator.place;
       const isMember = members.some((member) => toHex0x(member.account) === account.toLowerCase());
@@ -287,7 +285,7 @@ export class ScenarioMesh {
         const { ok, finalisedBlock, headSignedByBoth } = await validator.health();
         return ((finalisedBlock ?? 0) >= block && (!isMember || (ok && headSignedByBoth))) || undefined;
       });
-      if (isMember && host === undefined) await untilCertified(estPort, root);
+      if (isMember && host === undefined) await untilCertified(estPort);
     }
   }
 

@@ -123,8 +123,7 @@ export class Mesh {
     await this.as("founder", "mesh issuer show --out", this.path("roots"));
     await copyFile(this.file, this.path("registrar", "mesh.json"));
     await this.as("registrar", "shards init");
-    const root = await readFile(this.path("roots", "root.pem"));
-    for (const { ports } of this.validators) await untilCertified(ports.ed25519, root);
+    for (const { ports } of this.validators) await untilCertified(ports.ed25519);
   }
 
   /** Writes the first parameters with some changes into the founder's folder, and returns the path. */
