@@ -35,6 +35,8 @@ import { QUORUM_ADVICE, isQuorumLost } from "../../committee/core/lost-quorum.js
  * then the bundle lists the previous members' share keys, under which the new partial signatures do not verify.
  */
 const HANDOVER = { attempts: 20, pauseMilliseconds: 1_000 } as const;
+/** Cause of `no-committee` in the seconds after a founding. */
+const FIRST_LIST_DUE = new Error("the members have yet to read their certificate, or to sign their first list");
 const HANDOVER_CODES: ReadonlySet<string> = new Set(["bad-part", "not-in-office", "place-in-doubt"]);
 /** A wrong TLS key, for example, is another fault than an outage. */
 const OF_ABSENCE: ReadonlySet<string> = new Set([
@@ -102,29 +104,20 @@ export function openValidators(ledger: MeshLedger): Promise<Validators> {
 /** Repeats `open` while the cause of its error is that validators have yet to serve the list of the keys in office. */
 export function retryWhileBehind<T>(open: () => Promise<T>): Promise<T> {
   const delayAfter = (error: unknown): number | undefined =>
-    error instanceof SwarmkeepError && isBehind(error.cause) ? HANDOVER.pauseMilliseconds : undefined;
+    error instanceof SwarmkeepError && (isBehind(error.cause) || error.cause === FIRST_LIST_DUE)
+      ? HANDOVER.pauseMilliseconds
+      : undefined;
   return retry(open, { attempts: HANDOVER.attempts, delayAfter });
 }
 
-function noListYet(): SwarmkeepError {
-  return new SwarmkeepError("the committee has not signed its list yet", {
-    kind: "network",
-    code: "no-committee",
-    advice: "Try again in a few seconds.",
-  });
-}
-
-/** Whether a member has the previous keys' list or none, as all have until a generation signs its first list. */
+/** Whether a bundle has the keys before those in office, as all have until a new generation signs its first list. */
 export function isBehind(problem: unknown): boolean {
-  return problem instanceof SwarmkeepError && ["generation-old", "no-committee"].includes(problem.code);
+  return problem instanceof SwarmkeepError && problem.code === "generation-old";
 }
 
-/** Returns an error of `isBehind` if a member has yet to read the certificate that the ledger has for the keys in office. */
-async function unreadCertificate({ contracts }: MeshLedger, errors: readonly unknown[]): Promise<unknown> {
-  const error = errors.find((one) => one instanceof SwarmkeepError && one.code === "no-bundle");
-  if (error === undefined) return undefined;
-  const isCertified = BigInt(await contracts.anchor.certificateHash(await contracts.groupKeys.generation())) !== 0n;
-  return isCertified ? noListYet() : undefined;
+/** Whether the ledger has the root's certificate for the keys in office. */
+async function isCertified({ contracts }: MeshLedger): Promise<boolean> {
+  return BigInt(await contracts.anchor.certificateHash(await contracts.groupKeys.generation())) !== 0n;
 }
 
 async function openOnce(ledger: MeshLedger): Promise<Validators> {
@@ -141,7 +134,10 @@ async function openOnce(ledger: MeshLedger): Promise<Validators> {
     try {
       const bundle = await fetchFrom(contact, WHOLE_BUNDLE, MAXIMUM_BUNDLE_LENGTH);
       const trust = trustUnderLedger(bundle, ledger.mesh, office, { bls: blstBls, device: nativeSignatures });
-      if (trust.committee === undefined) throw noListYet();
+      if (trust.committee === undefined) {
+        problems.add("the committee has not signed its list yet");
+        continue;
+      }
       const { epoch, members } = trust.committee;
       const listed = contacts.filter(
         (one) => listedMember(members, one)?.endpoint === listedEndpoint(one.endpoint),
@@ -156,12 +152,15 @@ async function openOnce(ledger: MeshLedger): Promise<Validators> {
   }
   if (best !== undefined) return { ...best.validators, reopen: () => openValidators(ledger) };
   expectAnyAnswer(contacts, errors);
+  // A silent member would make each further attempt wait for its timeout.
+  const areStarting =
+    problems.size > 0 && errors.every((one) => one instanceof RemoteError && one.code === "no-bundle");
   const why = problems.size === 0 ? "the ledger has no committee in office" : [...problems].join("; ");
   throw new SwarmkeepError(`no validator has a trust bundle with a committee: ${why}`, {
     kind: "network",
     code: "no-committee",
     advice: "Start the validators, wait for their key ceremony, and run `swarmkeep mesh certify`.",
-    cause: errors.findLast(isBehind) ?? (await unreadCertificate(ledger, errors)),
+    cause: errors.findLast(isBehind) ?? (areStarting && (await isCertified(ledger)) ? FIRST_LIST_DUE : undefined),
   });
 }
 

@@ -46,7 +46,11 @@ describe("a command's request for a swarm signature", () => {
   });
 
   /** Opens a mesh whose members have `fault` at their first request. @returns the error's code, or "done" */
-  async function openAfter(fault: "no list" | "no certificate", isCertified: boolean): Promise<unknown> {
+  async function openAfter(
+    fault: "no list" | "no certificate",
+    isCertified: boolean,
+    isOneAway = false,
+  ): Promise<unknown> {
     const tls = await startTlsMesh();
     for (const member of tls.mesh.validators) {
       member.onCall = () => {
@@ -55,7 +59,8 @@ describe("a command's request for a swarm signature", () => {
         member.misbehaviour = isFirst ? "early-bundle" : undefined;
       };
     }
-    const ledger = ledgerOf(tls);
+    // No server has the TLS key that the ledger names for this seat.
+    const ledger = ledgerOf(tls, isOneAway ? 1 : undefined);
     Object.assign(ledger.contracts, { anchor: { certificateHash: async () => (isCertified ? "0x01" : "0x00") } });
     return codeOf(openValidators(ledger).then((opened) => opened.close())).finally(() => tls.close());
   }
@@ -66,6 +71,10 @@ describe("a command's request for a swarm signature", () => {
 
   it("a command fails at once while the ledger has no certificate for the group keys", async () => {
     expect(await openAfter("no certificate", false)).to.equal("no-committee");
+  });
+
+  it("a command does not wait for the first list while a member cannot be reached", async () => {
+    expect(await openAfter("no list", true, true)).to.equal("no-committee");
   });
 
   it("names the members whose approval is missing, and no others", async () => {
