@@ -242,7 +242,7 @@ export class Mandates {
       const isRival = isBeside(next.record, known.record) && isSameKey(next.record, known.record);
       if (isSame && !isRival && !supersedes(plan, known.record.plan)) return;
       const isAccepted =
-        isOfCustomer && (isSame ? isSameKey(next.record, known.record) : isInTransition(next.record, known.record));
+        isOfCustomer && (isSame ? isSameKey(next.record, known.record) : isKeyHandover(next.record, known.record));
       if (!isAccepted && !isRival && !isSuccessor(next, known.record, signatures)) throw stranger(plan.customer);
     }
     if (isStandby) await files.keepStandby(id, next);
@@ -308,7 +308,7 @@ export class Mandates {
  * Whether a record directly succeeds `known` and keeps custodians with a threshold of its shares. Unlike `isSuccessor`,
  * this lets a change of customer drop custodians, which is safe because a standby record protects no share.
  */
-function isInTransition({ plan, keys }: KeyRecord, known: KeyRecord): boolean {
+function isKeyHandover({ plan, keys }: KeyRecord, known: KeyRecord): boolean {
   const staying = known.plan.custodians.filter(({ pin }) => positionOf(plan, pin) !== undefined);
   const isNext = plan.previous !== null && equalBytes(plan.previous, recordDigest(known));
   return isNext && isSameKey({ plan, keys }, known) && shareCount({ custodians: staying }) >= known.plan.threshold;
