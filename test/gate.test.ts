@@ -106,6 +106,14 @@ describe("a run of the gate", () => {
     expect(ran("--next-landing")).to.include({ status: 1 }).and.to.have.property("stdout").not.to.contain("Commit");
   });
 
+  it("a file keeps its duration if one of its tests lacks a program", async () => {
+    const { ran, at } = await gateWith();
+    appendFileSync(at("test/c.test.ts"), 'it.skip("install geth");');
+    expect(ran("--next-landing").status).to.equal(1);
+    ran("--record", "test/c.test.ts");
+    expect(JSON.parse(readFileSync(at("test/durations.json"), "utf8"))["test/c.test.ts"]).to.deep.equal([1, 1]);
+  });
+
   it("runs changed files first, also outside their turn, and counts them once", async () => {
     const { ran, at } = await gateWith();
     appendFileSync(at("test/c.test.ts"), "\n");

@@ -31,7 +31,7 @@ describe("the suite of npm test", () => {
 
   it("stays within its budget of recorded processor time", () => {
     const durations = JSON.parse(readFileSync("test/durations.json", "utf8"));
-    expect(durations, "run `npm test -- --next-landing`").to.include.all.keys(files);
+    expect(durations, "run `.ci/run --next-landing`").to.include.all.keys(files);
     expect(files.reduce((sum, path) => sum + durations[path][1], 0)).to.be.at.most(BUDGET_SECONDS);
   });
 

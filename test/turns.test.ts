@@ -23,7 +23,7 @@ describe("the schedule of the gate", () => {
 
   it("has a recorded duration for every file", () => {
     const absent = [...new Set([...files, ...namesWith([])])].filter((name) => !(name in durations));
-    expect(absent, "run `npm test -- --next-landing`").to.deep.equal([]);
+    expect(absent, "run `.ci/run --next-landing`").to.deep.equal([]);
   });
 
   it("keeps the fixed part and each turn within their budgets", () => {

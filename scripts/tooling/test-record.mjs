@@ -17,11 +17,12 @@ export const saveResults = (results) => replaceFile(RECORD, JSON.stringify(resul
 /** Returns the seconds of the clock and of processors, by name. */
 export const readDurations = () => readJson(DURATIONS);
 
-/** Stores the durations of the files that have passed in their short form. Those of other files stay. */
+/** Stores the durations of the files that have passed in their short form, and lacked no program. Others stay. */
 export function recordDurations(results) {
   const durations = readDurations();
-  for (const [name, { failed, duration, setting }] of Object.entries(results)) {
-    if (failed === 0 && duration !== undefined && !setting.isLong) durations[name] = duration;
+  for (const [name, { failed, skipped, duration, setting }] of Object.entries(results)) {
+    const isWhole = failed === 0 && (skipped.length === 0 || setting.refusesSkips);
+    if (isWhole && duration !== undefined && !setting.isLong) durations[name] = duration;
   }
   const lines = Object.keys(durations)
     .filter((name) => existsSync(pathOf(name)))

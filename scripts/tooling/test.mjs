@@ -93,9 +93,9 @@ async function prepareLanding(name) {
     const durations = readDurations();
     const names = candidates().filter((one) => !(one in durations) || changed.includes(pathOf(one)));
     if (names.length === 0) continue;
-    await runAll({ groups: [{ names, setting: { ...SETTING, seed: FIXED_SEED, isLong: false } }] });
+    await runAll({ groups: [{ names, setting: { ...SETTING, seed: FIXED_SEED, isLong: false, refusesSkips: true } }] });
     record();
-    if (process.exitCode) return;
+    if (process.exitCode) return console.log("Mend these tests, and run `.ci/run --next-landing` again.");
   }
   console.log(`Landing ${schedule.landing} begins at ${base.slice(0, 8)}, and has turn ${turnOf(schedule) + 1}.`);
   console.log(`Commit ${SCHEDULE} and ${DURATIONS}.`);
@@ -142,7 +142,7 @@ function failedGroups() {
 function gate() {
   const [schedule, landed] = [readSchedule(), landedCommit()];
   if (landed !== undefined && landed !== commitOf("HEAD") && landingAt(landed) >= schedule.landing) {
-    refuse(`landing ${schedule.landing} has had its turn: run \`npm test -- --next-landing\`, and commit ${SCHEDULE}`);
+    refuse(`landing ${schedule.landing} has had its turn: run \`.ci/run --next-landing\`, and commit its changes`);
   }
   const paths =
     changedSince(schedule.base, ["test"]) ??

@@ -255,7 +255,7 @@ describe("the P-256 issuer's key with faults", () => {
   const rotations = IS_LONG_RUN ? 50 : 10;
   it(`stays the same through ${rotations} rotations with seeded faults`, async () => {
     const mesh = await open(KeyMesh.certified(7));
-    const random = seeded(process.env["SWARMKEEP_SEED"] ?? "fifty rotations");
+    const random = seeded(process.env["SWARMKEEP_SEED"] ?? "1");
     const pick = <T>(items: readonly T[]): T => items[(random(1)[0] as number) % items.length] as T;
     const faults = ["down", "killed", "behind", "reverted", "skipped", ...Object.keys(FAULTS)];
     let unseen = faults;
