@@ -147,7 +147,8 @@ void http_exchange(const sk_action *request, const http_address *proxy, http_ans
   connection it = {-1, clock_milliseconds() + request->timeout_ms};
   const char *failure =
       proxy->port ? connect_to_host(&it, proxy->host, proxy->port) : connect_to_host(&it, request->host, request->port);
-  if (!failure) failure = send_request(&it, request, proxy->port != 0);
+  /* The system's texts for errors are never null, but its headers do not say so. */
+  if (!failure) failure = it.socket < 0 ? "no socket" : send_request(&it, request, proxy->port != 0);
   answer->failure = failure ? failure : receive_answer(&it, request, answer);
   if (it.socket >= 0) close(it.socket);
 }

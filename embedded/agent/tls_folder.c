@@ -104,7 +104,7 @@ int tls_folder_write(const data_folder *it, tls_files *changed) {
   sk_identity identity = data_folder_identity(it);
   int folder = -1;
   int failure = open_folder(path, &folder);
-  if (failure) return failure;
+  if (failure || folder < 0) return failure;
   bool writes_list = it->list.size > 0 && !(it->is_list_outdated && has_list(folder));
   uint8_t buffer[KEY_DER_LIMIT];
   sk_bytes key = key_private_der(&it->store.key, buffer);
@@ -132,7 +132,7 @@ int tls_folder_prepare(data_folder *it) {
   const options *given = it->given;
   int folder = -1;
   int failure = open_folder(given->out, &folder);
-  if (failure) return failure;
+  if (failure || folder < 0) return failure;
   if (has_list(folder) && !given->has_no_crl) recall_list(it, folder);
   /* The file stays, since a server without it may accept revoked peers. */
   if (has_list(folder) && given->has_no_crl)

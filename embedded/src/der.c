@@ -84,8 +84,8 @@ static uint32_t read_two_digits(sk_reader *text, uint32_t least, uint32_t most) 
 static uint32_t days_in_month(uint32_t year, uint32_t month) {
   static const uint8_t days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
   const bool is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-  /* NOLINTNEXTLINE(clang-analyzer-core.uninitialized.UndefReturn): read_two_digits gives a month from 1 to 12 */
-  return month == 2 && is_leap ? 29 : days[month - 1];
+  /* The month is from 1 to 12. The remainder keeps the index within the table even if a caller errs. */
+  return month == 2 && is_leap ? 29 : days[(month - 1) % 12];
 }
 
 static uint32_t days_before_year(uint32_t year) {
