@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
-import { type Server, createServer } from "node:net";
+import { type AddressInfo, type Server, createServer } from "node:net";
 
 import { expect } from "chai";
 
@@ -11,10 +11,12 @@ import { TYPESCRIPT } from "../../tools.js";
 describe("ports for servers that start later", () => {
   const taken: Server[] = [];
 
-  async function take(port: number): Promise<void> {
+  /** @param port 0 for one that no call of `freePorts` has reserved */
+  async function take(port: number): Promise<number> {
     const server = createServer().listen(port, "127.0.0.1");
     taken.push(server);
     await once(server, "listening");
+    return (server.address() as AddressInfo).port;
   }
 
   afterEach(async () => {
@@ -31,10 +33,9 @@ describe("ports for servers that start later", () => {
   });
 
   it("a range with a port that is in use is skipped", async () => {
-    // Below the ports that are drawn, so that no process has reserved it.
-    await take(11_999);
-    const starts = [11_998];
-    expect(await freePorts(2, (low, high) => starts.shift() ?? randomInt(low, high))).not.to.include(11_999);
+    const port = await take(0);
+    const starts = [port - 1];
+    expect(await freePorts(2, (low, high) => starts.shift() ?? randomInt(low, high))).not.to.include(port);
     expect(starts).to.deep.equal([]);
   });
 
@@ -45,8 +46,7 @@ describe("ports for servers that start later", () => {
   });
 
   it("are refused if no range is free", async () => {
-    const [port = 0] = await freePorts(1);
-    await take(port);
+    const port = await take(0);
     const error: unknown = await freePorts(1, () => port).catch((cause: unknown) => cause);
     expect(error).to.be.an("error").with.property("message", "no 1 ports in a row are free between 12000 and 32767");
   });
