@@ -16,7 +16,7 @@ import { runWatched } from "./watched-process.mjs";
 
 /** More than 8 would exhaust the memory of small machines with many cores. */
 const CORES = Math.min(availableParallelism(), 8);
-/** Lower priority of tests that share a core, with which they take only the time that a scenario leaves on its own. */
+/** Lower priority of tests that share a core: a third of a scenario's share if both are busy. */
 const NICENESS = 5;
 /**
  * A run that prints nothing for this long is killed. Mocha's timeouts cannot end a test that blocks its process.

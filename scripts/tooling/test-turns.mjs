@@ -30,7 +30,7 @@ export const writeSchedule = (schedule) => replaceFile(SCHEDULE, `${JSON.stringi
 /** Returns the index of a landing's turn. */
 export const turnOf = ({ landing, turns }) => (landing - 1) % turns.length;
 
-/** Returns the seconds of one core that files take. A file that only waits still takes one of the runner's four processes. */
+/** Returns the seconds of one core that files take. A file that only waits counts a quarter of its wall-clock time. */
 export function costOf(names, durations) {
   const secondsOf = ([clock, processor] = [0, 0]) => Math.max(processor, clock / 4);
   // A part of a file costs at most the whole, also if it was timed in a slower run.
