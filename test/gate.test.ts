@@ -106,6 +106,17 @@ describe("a run of the gate", () => {
     expect(ran("--next-landing")).to.include({ status: 1 }).and.to.have.property("stdout").not.to.contain("Commit");
   });
 
+  it("the command of a landing checks the schedule after it has timed the other files", async () => {
+    const check = `import { readFileSync } from "node:fs";
+      it("finds the duration", () => { if (!readFileSync("test/durations.json").includes("new.test")) throw Error(); });`;
+    const { ran, at } = await gateWith({ "test/turns.test.ts": check });
+    expect(ran("--next-landing")).to.include({ status: 1 }).and.to.have.property("stdout").not.to.contain("Commit");
+
+    writeFileSync(at("test/new.test.ts"), noting("new"));
+    appendFileSync(at("test/turns.test.ts"), noting("check"));
+    expect(ran("--next-landing")).to.deep.include({ status: 0, titles: ["new 1", "check 1"] });
+  });
+
   it("a file keeps its duration if one of its tests lacks a program", async () => {
     const { ran, at } = await gateWith();
     appendFileSync(at("test/c.test.ts"), 'it.skip("install geth");');

@@ -19,6 +19,8 @@ import { SCHEDULE, SOLIDITY_FILES, gateOf, readSchedule, turnOf, withSlowFiles, 
 const MAXIMUM_SHARDS = 64;
 /** The seed of all runs but the long one, so that a commit always gets the same inputs. */
 const FIXED_SEED = "1";
+/** Checks the recorded durations against the gate's budgets, so a landing runs it after all others. */
+const SCHEDULE_TEST = "test/turns.test.ts";
 const FAILURES = "cache/test-failures.log";
 /** Node's compile cache, which cuts the start of each program by a fifth, and the keys of test/cached-scrypt.cjs. */
 const CACHES = { compiled: "cache/node", keys: "cache/scrypt" };
@@ -87,11 +89,18 @@ async function prepareLanding(name) {
     refuse(`later landings follow ${name}: name the last commit that has landed`);
   writeSchedule(schedule);
   const changed = changedSince(base, ["test"]);
-  // Only the duration of a whole file decides whether its tests of promises also run apart.
-  const parts = () => gateOf(FILES, readSchedule(), [], citedTitles()).names.filter((one) => one !== pathOf(one));
-  for (const candidates of [() => FILES, parts]) {
+  const untimed = (names) => {
     const durations = readDurations();
-    const names = candidates().filter((one) => !(one in durations) || changed.includes(pathOf(one)));
+    return names.filter((one) => !(one in durations) || changed.includes(pathOf(one)));
+  };
+  const steps = [
+    () => untimed(FILES.filter((path) => path !== SCHEDULE_TEST)),
+    // Only the duration of a whole file decides whether its tests of promises also run apart.
+    () => untimed(gateOf(FILES, readSchedule(), [], citedTitles()).names.filter((one) => one !== pathOf(one))),
+    () => FILES.filter((path) => path === SCHEDULE_TEST),
+  ];
+  for (const step of steps) {
+    const names = step();
     if (names.length === 0) continue;
     await runAll({ groups: [{ names, setting: { ...SETTING, seed: FIXED_SEED, isLong: false, refusesSkips: true } }] });
     record();
