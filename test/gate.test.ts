@@ -117,6 +117,12 @@ describe("a run of the gate", () => {
     expect(ran("--next-landing")).to.deep.include({ status: 0, titles: ["new 1", "check 1"] });
   });
 
+  it("the command of a landing times no file while the check of the declared needs fails", async () => {
+    const { ran, at } = await gateWith({ "test/needs.test.ts": 'it("refuses", () => { throw Error(); });' });
+    writeFileSync(at("test/new.test.ts"), noting("new"));
+    expect(ran("--next-landing")).to.deep.include({ status: 1, titles: [] });
+  });
+
   it("a file keeps its duration if one of its tests lacks a program", async () => {
     const { ran, at } = await gateWith();
     appendFileSync(at("test/c.test.ts"), 'it.skip("install geth");');
@@ -205,6 +211,12 @@ describe("the long run", () => {
     expect(await seedsOf({})).to.deep.equal(["1", "1"]);
     expect(new Set(["1", ...(await seedsOf({ SWARMKEEP_LONG_RUN: "1" }))]).size).to.equal(3);
     expect(await seedsOf({ SWARMKEEP_LONG_RUN: "1", SWARMKEEP_SEED: "7" })).to.deep.equal(["7", "7"]);
+  });
+
+  it("the runner refuses a seed that is not a number", async () => {
+    const { status, stderr } = (await projectWith("", {}, { SWARMKEEP_SEED: "abc" }))();
+    expect(status).to.equal(2);
+    expect(stderr).to.contain('such as 2, not "abc"');
   });
 
   it("has none of the substitutes for cryptography that other runs have", async () => {

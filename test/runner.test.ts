@@ -1,5 +1,4 @@
 /** The scripts that choose, watch and report runs of tests. */
-import { readFileSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
@@ -9,11 +8,7 @@ import { expect } from "chai";
 // @ts-expect-error scripts have no types
 import { runJobs } from "../scripts/tooling/job-pool.mjs";
 // @ts-expect-error scripts have no types
-import { readNeeds } from "../scripts/tooling/test-needs.mjs";
-// @ts-expect-error scripts have no types
 import { batchesOf, shardFiles, unexpectedSkips } from "../scripts/tooling/test-plan.mjs";
-// @ts-expect-error scripts have no types
-import { testFiles } from "../scripts/tooling/test-sources.mjs";
 // @ts-expect-error scripts have no types
 import { runWatched } from "../scripts/tooling/watched-process.mjs";
 import { removeScratchFolders, scratchFolder } from "./base/runtime/scratch.js";
@@ -84,27 +79,6 @@ describe("the pool of jobs", () => {
     expect(await startedAfter()).to.deep.equal(["campaign"]);
     expect(await startedAfter("campaign")).to.deep.equal(["stored"]);
     expect(await startedAfter("stored")).to.deep.equal(["scenario", "other"]);
-  });
-});
-
-describe("the declared needs of tests", () => {
-  const [declared, files] = [readNeeds(), testFiles()];
-
-  it("each declaration names a file of tests, and its shared mesh or the reason for its cores", () => {
-    expect(files).to.include.members(Object.keys(declared));
-    for (const [path, needs] of Object.entries<{ cores?: unknown }>(declared)) {
-      expect(needs, path).to.have.all.keys("cores" in needs ? ["cores", "why"] : ["mesh"]);
-      expect(needs.cores, path).to.be.oneOf([undefined, 1, "all"]);
-    }
-  });
-
-  it("each scenario declares the shared mesh that it uses, and all cores for a stored mesh", () => {
-    for (const path of files.filter((one: string) => one.startsWith("test/e2e/"))) {
-      const text = readFileSync(path, "utf8");
-      const call = /sharedMesh\((?:"(\w+)")?\)/.exec(text);
-      expect(declared[path]?.mesh, path).to.equal(call ? (call[1] ?? "seven") : undefined);
-      if (text.includes("StoredMesh.unpack")) expect(declared[path]?.cores, path).to.equal("all");
-    }
   });
 });
 

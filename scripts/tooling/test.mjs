@@ -19,8 +19,9 @@ import { SCHEDULE, SOLIDITY_FILES, gateOf, readSchedule, turnOf, withSlowFiles, 
 const MAXIMUM_SHARDS = 64;
 /** The seed of all runs but the long one, so that a commit always gets the same inputs. */
 const FIXED_SEED = "1";
-/** Checks the recorded durations against the gate's budgets, so a landing runs it after all others. */
-const SCHEDULE_TEST = "test/turns.test.ts";
+/** Files that every landing runs: the check of the declared needs first, and that of the recorded durations last. */
+const LANDING_CHECKS = { first: "test/needs.test.ts", last: "test/turns.test.ts" };
+const UNRECORDED = "a run of named files leaves no record";
 const FAILURES = "cache/test-failures.log";
 /** Node's compile cache, which cuts the start of each program by a fifth, and the keys of test/cached-scrypt.cjs. */
 const CACHES = { compiled: "cache/node", keys: "cache/scrypt" };
@@ -37,7 +38,7 @@ const isPart = (word) => PARTS.includes(word);
 const isLong = process.env.SWARMKEEP_LONG_RUN === "1";
 /** What a result depends on besides the code. It is recorded, so that `--failed` repeats a file as it has failed. */
 const SETTING = {
-  seed: process.env.SWARMKEEP_SEED ?? (isLong ? String(randomInt(2, 2 ** 31)) : FIXED_SEED),
+  seed: givenSeed() ?? (isLong ? String(randomInt(2, 2 ** 31)) : FIXED_SEED),
   isLong,
   refusesSkips: process.env.SWARMKEEP_SKIPS === "fail",
   daysAhead: daysAhead(options["days-ahead"]),
@@ -63,6 +64,12 @@ function commandLine() {
     const [problem] = error.message.split(/\.\s/);
     return refuse(`${problem}: the options are --${Object.keys(OPTIONS).join(", --")} (see CONTRIBUTING.md)`);
   }
+}
+
+function givenSeed() {
+  const seed = process.env.SWARMKEEP_SEED;
+  if (seed === undefined || /^\d{1,10}$/.test(seed)) return seed;
+  return refuse(`SWARMKEEP_SEED takes a number of up to 10 digits, such as 2, not "${seed}"`);
 }
 
 function daysAhead(days) {
@@ -94,10 +101,11 @@ async function prepareLanding(name) {
     return names.filter((one) => !(one in durations) || changed.includes(pathOf(one)));
   };
   const steps = [
-    () => untimed(FILES.filter((path) => path !== SCHEDULE_TEST)),
+    () => FILES.filter((path) => path === LANDING_CHECKS.first),
+    () => untimed(FILES.filter((path) => !Object.values(LANDING_CHECKS).includes(path))),
     // Only the duration of a whole file decides whether its tests of promises also run apart.
     () => untimed(gateOf(FILES, readSchedule(), [], citedTitles()).names.filter((one) => one !== pathOf(one))),
-    () => FILES.filter((path) => path === SCHEDULE_TEST),
+    () => FILES.filter((path) => path === LANDING_CHECKS.last),
   ];
   for (const step of steps) {
     const names = step();
@@ -112,7 +120,7 @@ async function prepareLanding(name) {
 
 function record() {
   const [results, suite] = [lastResults(), suiteFiles()];
-  if (Object.keys(results).length === 0) refuse("--record alone uses the last run: run tests first, or name files");
+  if (Object.keys(results).length === 0) refuse(`no run is recorded, and ${UNRECORDED}: name files after --record`);
   recordDurations(results);
   writeSchedule(
     withSlowFiles(
@@ -132,7 +140,7 @@ function plan() {
   if (options.failed) return { groups: failedGroups(), notes: ["Only the files that had failed have run."] };
   if (options.gate || options.changed) return gate();
   if (options.shard !== undefined) return all(shard(options.shard));
-  const suite = { isSuite: true, isLong: false, seed: process.env.SWARMKEEP_SEED ?? FIXED_SEED };
+  const suite = { isSuite: true, isLong: false, seed: givenSeed() ?? FIXED_SEED };
   return options.all ? all([...FILES, SOLIDITY]) : all(checkedSuite(), suite);
 }
 
@@ -140,7 +148,7 @@ function failedGroups() {
   const failed = Object.entries(lastResults()).filter(
     ([name, result]) => result.failed > 0 && [...FILES, SOLIDITY].includes(pathOf(name)),
   );
-  if (failed.length === 0) refuse("no test has failed in the last run: leave out --failed");
+  if (failed.length === 0) refuse(`no test has failed in the last recorded run: ${UNRECORDED}, so name them again`);
   const groups = Map.groupBy(failed, ([, { setting }]) => JSON.stringify(setting));
   return [...groups].map(([setting, entries]) => ({
     names: entries.map(([name]) => name),
