@@ -1,6 +1,6 @@
 /**
- * Scenario: five machines with emulated TPMs run custodians beside the mesh of `up`, under a policy that names their
- * manufacturer. The long run begins with a policy that lists their attestation keys.
+ * Scenario: five machines with emulated TPMs run custodians beside the mesh of `up`, under a policy that lists their
+ * attestation keys, and then under one that names their manufacturer.
  */
 import { createHash } from "node:crypto";
 import { copyFile, readFile, readdir, writeFile } from "node:fs/promises";
@@ -17,7 +17,6 @@ import { WATCHING_A_REPAIR } from "../docs/guides/pages.js";
 import { pathWithProgram } from "../docs/guides/participants.js";
 import { stepsOf } from "../docs/guides/steps.js";
 import { Terminal } from "../docs/guides/terminal.js";
-import { IS_LONG_RUN } from "../long-run.js";
 import { run, withTool } from "../tools.js";
 import { OWN_CONTEXTS, command, daemon, succeed } from "./processes.js";
 import { stopEveryUp, up } from "./up-process.js";
@@ -28,11 +27,6 @@ const MACHINES = [0, 1, 2, 3, 4];
 const [CHANGED, HELD_STANDBY, GOOD_STANDBY] = [1, 3, 4];
 /** Custodians look at their keys once a minute, and the first one in the plan may be late with the ledger. */
 const REPAIR_SECONDS = 300;
-/** Each kind of policy with its fleet. The steps after the enrolment are the same for both, and take two minutes. */
-const POLICIES = [
-  ...(IS_LONG_RUN ? [["lists their attestation keys", "listed"] as const] : []),
-  ["names their manufacturer", "endorsed"] as const,
-];
 
 interface Shown {
   readonly version: number;
@@ -146,7 +140,10 @@ withTool("swtpm", "custodians on attested machines", () =>
       expect(stderr).to.contain("(not-attested)");
     }
 
-    for (const [kind, fleet] of POLICIES) {
+    for (const [kind, fleet] of [
+      ["lists their attestation keys", "listed"],
+      ["names their manufacturer", "endorsed"],
+    ] as const) {
       it(`gives shares only to passing machines, and replaces one that fails while SSH works, if the policy ${kind}`, async function () {
         this.timeout(900_000);
         const endorsement = fleet === "listed" ? [] : ["--endorsement-authority", at("manufacturer", "authority.pem")];
