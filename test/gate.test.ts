@@ -193,6 +193,22 @@ describe("a run of the gate", () => {
   });
 });
 
+describe("wrong input to the runner", () => {
+  after(removeScratchFolders);
+
+  it("the runner refuses a seed that is not a number", async () => {
+    const { status, stderr } = (await projectWith("", {}, { SWARMKEEP_SEED: "abc" }))();
+    expect(status).to.equal(2);
+    expect(stderr).to.contain('such as 2, not "abc"');
+  });
+
+  it("the runner names a file of settings that is not JSON", async () => {
+    const { status, stderr } = (await projectWith("", { "test/needs.json": '{ "cores": all }' }))();
+    expect(status).to.equal(1);
+    expect(stderr).to.contain("test/needs.json is not valid JSON");
+  });
+});
+
 describe("the long run", () => {
   after(removeScratchFolders);
 
@@ -211,12 +227,6 @@ describe("the long run", () => {
     expect(await seedsOf({})).to.deep.equal(["1", "1"]);
     expect(new Set(["1", ...(await seedsOf({ SWARMKEEP_LONG_RUN: "1" }))]).size).to.equal(3);
     expect(await seedsOf({ SWARMKEEP_LONG_RUN: "1", SWARMKEEP_SEED: "7" })).to.deep.equal(["7", "7"]);
-  });
-
-  it("the runner refuses a seed that is not a number", async () => {
-    const { status, stderr } = (await projectWith("", {}, { SWARMKEEP_SEED: "abc" }))();
-    expect(status).to.equal(2);
-    expect(stderr).to.contain('such as 2, not "abc"');
   });
 
   it("has none of the substitutes for cryptography that other runs have", async () => {

@@ -7,7 +7,14 @@ import { pathOf } from "./test-promises.mjs";
 const RECORD = "cache/tests.json";
 export const DURATIONS = "test/durations.json";
 
-export const readJson = (path) => JSON.parse(readFileSync(path, "utf8"));
+export function readJson(path) {
+  const text = readFileSync(path, "utf8");
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    throw new Error(`${path} is not valid JSON: correct it, and run the command again`, { cause });
+  }
+}
 
 /** Returns the results by name: those of test-report.mjs, each with the `setting` in which it ran. */
 export const lastResults = () => (existsSync(RECORD) ? readJson(RECORD) : {});
