@@ -21,7 +21,6 @@ const MAXIMUM_SHARDS = 64;
 const FIXED_SEED = "1";
 /** Files that every landing runs: the check of the declared needs first, and that of the recorded durations last. */
 const LANDING_CHECKS = { first: "test/needs.test.ts", last: "test/turns.test.ts" };
-const UNRECORDED = "a run of named files leaves no record";
 const FAILURES = "cache/test-failures.log";
 /** Node's compile cache, which cuts the start of each program by a fifth, and the keys of test/cached-scrypt.cjs. */
 const CACHES = { compiled: "cache/node", keys: "cache/scrypt" };
@@ -88,7 +87,7 @@ function filesOf(word) {
   return refuse(`there is no file or part ${word}: name a file, or one of ${PARTS.join(", ")}`);
 }
 
-/** Gives the change that begins at a landed commit the next turn, and records the durations of its tests. */
+/** Gives the change that begins at a landed commit the next turn, times its tests, and runs LANDING_CHECKS. */
 async function prepareLanding(name) {
   const base = commitOf(name) ?? refuse(`${name} is not a commit: name the last one that has landed`);
   const schedule = { ...readSchedule(), landing: landingAt(base) + 1, base };
@@ -96,15 +95,15 @@ async function prepareLanding(name) {
     refuse(`later landings follow ${name}: name the last commit that has landed`);
   writeSchedule(schedule);
   const changed = changedSince(base, ["test"]);
-  const untimed = (names) => {
+  const toTime = (names) => {
     const durations = readDurations();
     return names.filter((one) => !(one in durations) || changed.includes(pathOf(one)));
   };
   const steps = [
     () => FILES.filter((path) => path === LANDING_CHECKS.first),
-    () => untimed(FILES.filter((path) => !Object.values(LANDING_CHECKS).includes(path))),
+    () => toTime(FILES.filter((path) => !Object.values(LANDING_CHECKS).includes(path))),
     // Only the duration of a whole file decides whether its tests of promises also run apart.
-    () => untimed(gateOf(FILES, readSchedule(), [], citedTitles()).names.filter((one) => one !== pathOf(one))),
+    () => toTime(gateOf(FILES, readSchedule(), [], citedTitles()).names.filter((one) => one !== pathOf(one))),
     () => FILES.filter((path) => path === LANDING_CHECKS.last),
   ];
   for (const step of steps) {
@@ -120,7 +119,7 @@ async function prepareLanding(name) {
 
 function record() {
   const [results, suite] = [lastResults(), suiteFiles()];
-  if (Object.keys(results).length === 0) refuse(`no run is recorded, and ${UNRECORDED}: name files after --record`);
+  if (Object.keys(results).length === 0) refuse("no results are saved: name the files to time after --record");
   recordDurations(results);
   writeSchedule(
     withSlowFiles(
@@ -148,7 +147,8 @@ function failedGroups() {
   const failed = Object.entries(lastResults()).filter(
     ([name, result]) => result.failed > 0 && [...FILES, SOLIDITY].includes(pathOf(name)),
   );
-  if (failed.length === 0) refuse(`no test has failed in the last recorded run: ${UNRECORDED}, so name them again`);
+  if (failed.length === 0)
+    refuse("no test has failed in the saved results. If you ran files by name, name them again: such runs save none");
   const groups = Map.groupBy(failed, ([, { setting }]) => JSON.stringify(setting));
   return [...groups].map(([setting, entries]) => ({
     names: entries.map(([name]) => name),
