@@ -14,6 +14,7 @@ export const STORED_AT = {
   "0.4.0": "2026-12-29T17:28Z",
   "0.5.0": "2027-01-02T10:12Z",
   "0.6.0": "2027-01-04T14:37Z",
+  "0.7.0": "2027-01-09T14:34Z",
 } as const;
 
 export type Version = keyof typeof STORED_AT;
