@@ -2,7 +2,7 @@
 #
 #   cmake -S embedded -B build && cmake --build build
 cmake_minimum_required(VERSION 4.4)
-project(swarmkeep VERSION 0.7.0 LANGUAGES C ASM)
+project(swarmkeep VERSION 0.8.0 LANGUAGES C ASM)
 
 option(SWARMKEEP_TESTS "Build the programs in test/" OFF)
 
