@@ -81,7 +81,7 @@ const ADVICE: Readonly<Record<RefusalCode, string>> = {
   "wrong-audience": "Answer with the audience that the verifier expects.",
   "wrong-certificate": "Send the certificate with which the answer was made.",
   "wrong-class": "Use a gateway-class device; the class is set in the registrar's manifest.",
-  "out-of-scope": "Request a certificate whose scope covers the required one.",
+  "out-of-scope": "Request a certificate for the required scope, or for one within it.",
   "name-not-allowed":
     "Request only names below the device's own, or for a server below its scope's domain (docs/protocol/certificates.md, section 2.3; docs/protocol/acme.md).",
 };

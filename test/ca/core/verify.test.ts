@@ -109,6 +109,23 @@ describe("presentation", () => {
     expect(verify(presentation, { scope: "geo:u33db", scopeRule: "equal" }).accepted).to.equal(true);
   });
 
+  it("a verifier accepts the required group and those below it, and no wider one", async () => {
+    const presentation = await present({ certificate: issue({ scope: "grp:local/doors" }) });
+    for (const scope of ["grp:local", "grp:local/doors"])
+      expect(verify(presentation, { scope }).accepted, scope).to.equal(true);
+    for (const scope of ["grp:local/doors/front", "grp:local/door", "grp:local/doors-2", "grp:loc"])
+      expectRefused(presentation, "out-of-scope", { scope });
+    expectRefused(presentation, "out-of-scope", { scope: "grp:local/doors/front", scopeRule: "overlap" });
+    expectRefused(presentation, "out-of-scope", { scope: "grp:local", scopeRule: "equal" });
+    expectRefused(presentation, "out-of-scope", { scope: "grp:local", scopeRule: "exact" as "equal" });
+  });
+
+  it("a verifier accepts nothing for a required scope that is missing, empty or malformed", async () => {
+    const presentation = await present({ certificate: issue({ scope: "grp:local/doors" }) });
+    for (const scope of [undefined, null, "", "grp:", "grp:local/", "local", [], ["grp:local"], NaN])
+      expectRefused(presentation, "out-of-scope", { scope: scope as string });
+  });
+
   it("refuses a presentation without a current proof that the device is not revoked", async () => {
     expectRefused(await present({ drlProof: listProof({ listed: [70_000] }) }), "revoked");
     expectRefused(await present({ drlProof: listProof({ devices: 65_536, index: 0 }) }), "not-listed");
