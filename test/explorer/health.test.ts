@@ -170,8 +170,8 @@ describe("the health of a mesh", () => {
     for (const seat of [1, 2, 3]) mesh.accept(T + 332, accountOf(seat), attempt.ceremony, 1);
     mesh.failAccept(T + 340, attempt.ceremony, 1).revoke(T + 341, [3]);
     const missed = await judged(mesh, T + 342);
-    expect(missed.words).to.match(/^Validators not asked: last signature 1 s ago/);
-    expect(missed.findings.map(({ detail }) => detail).join(" ")).to.contain("some of them must be up");
+    expect(missed.words).to.match(/^Too few members are known to be up and eligible: last signature 1 s ago/);
+    expect(missed).to.include({ level: "warning", title: "The mesh needs attention" });
     expect(missed.seats.filter(({ silent }) => silent !== undefined)).to.have.length(4);
     // A member that was late and posts again is available.
     mesh.heads(T + 350, T + 400);

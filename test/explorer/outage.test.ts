@@ -2,16 +2,18 @@
 import { expect } from "chai";
 import { id } from "ethers";
 
+import { SIGNS } from "../../src/committee/core/condition.js";
 import { conditionsOf } from "../../src/explorer/alerts/rules.js";
 import { learnOperators } from "../../src/explorer/labels.js";
 import type { EventLine, Page } from "../../src/explorer/lines.js";
-import { factsOf } from "../../src/explorer/views/overview/facts.js";
+import type { ViewContext } from "../../src/explorer/view.js";
+import { type Facts, type OfficeFacts, factsOf } from "../../src/explorer/views/overview/facts.js";
 import { healthOf } from "../../src/explorer/views/overview/health.js";
 import { accountOf } from "./large-chain.js";
 import { type OpenStage, StagedMesh, openStage } from "./staged.js";
 import { startSideServer } from "../../src/base/net/side-server.js";
 import { createMetrics } from "../../src/base/runtime/metrics.js";
-import { HealthReader } from "../../src/explorer/health-reader.js";
+import { HealthReader, type Report } from "../../src/explorer/health-reader.js";
 import { NAMED_SUCCESSOR, writeMeta } from "../../src/explorer/schema.js";
 
 const T = 1_700_000_000;
@@ -55,6 +57,47 @@ describe("the explorer in an outage", () => {
       new Map([["signatures-missing", {}]]),
     );
     expect(JSON.stringify([...found])).to.contain("Down: seats 1 (0x000000…0001 West), 2 and 3.");
+  });
+
+  /** The mesh as seen through the registered addresses of its members. @param away since when, by seat */
+  function asked(away: Readonly<Record<number, number>>, seats = [1, 2, 3, 4, 5, 6, 7]): ViewContext {
+    const reports = seats.map((seat): Report => {
+      const state = away[seat] === undefined ? { condition: SIGNS } : { awaySince: away[seat] };
+      return { address: `v${seat}`, account: accountOf(seat), isRegistered: true, ...state };
+    });
+    return { ...stage.context, health: { reports: () => reports, issuer: () => ({ deadlines: [], warnings: [] }) } };
+  }
+
+  it("the health is bad, with an alert, as soon as the last needed member is down, whenever the others failed", () => {
+    const times = [T + 25, T + 71, T + 104];
+    for (const away of times.flatMap((a) => times.flatMap((b) => times.map((c) => ({ 1: a, 2: b, 3: c }))))) {
+      const context = asked(away);
+      const health = healthOf(factsOf(context));
+      expect(health, JSON.stringify(away)).to.include({ level: "bad", spare: -1, title: "The mesh is not healthy" });
+      expect(health.words).to.match(/^The committee cannot sign: only 4 of 7 members are up/);
+      expect(health.brief).to.match(/^Cannot sign/);
+      const rules = new Map([["signatures-missing", {}] as const]);
+      const alerts = conditionsOf({ now: T + 105, status: context.status(), context }, rules);
+      expect(alerts.get("signatures-missing")).to.have.length(1);
+    }
+    expect(healthOf(factsOf(asked({ 1: T + 25, 2: T + 71 }))).words).to.match(/^Signing works/);
+  });
+
+  it("the health does not say that the mesh works while members, ledger or keys leave a doubt", () => {
+    const facts = factsOf(asked({ 1: T + 25, 2: T + 71 }, [1, 2, 4]));
+    const { office, status } = facts as Facts & { readonly office: OfficeFacts };
+    const seats = office.seats.map((one) => (one.seat === 3 ? { ...one, missedPosts: 2 } : one));
+    const doubts: Readonly<Record<string, Partial<Facts>>> = {
+      "a third member, which is not asked, is silent": { office: { ...office, seats } },
+      "too few are eligible": { office: { ...office, margin: 1 } },
+      "the ledger has halted": { nodes: { total: 4, needed: 3, voting: 2, isHalted: true, missing: [] } },
+      "the node is away": { status: { ...status, phase: "rpc-gone", problem: { message: "away", advice: "" } } },
+      "the index lags": { status: { ...status, phase: "indexing", head: status.block + 50 } },
+      "the keys are stolen": { areKeysDisabled: true },
+    };
+    expect(JSON.stringify(healthOf(facts))).to.match(/works/);
+    for (const [name, doubt] of Object.entries(doubts))
+      expect(JSON.stringify(healthOf({ ...facts, ...doubt })), name).not.to.match(/works|is healthy/);
   });
 
   it("reads names and the first end from a side port, and keeps that end while nobody answers", async () => {

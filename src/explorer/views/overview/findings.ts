@@ -5,7 +5,7 @@
 import { marginOf } from "../../../committee/core/margin.js";
 import type { Schedule } from "../shards/view.js";
 import { endingFindings } from "./endings.js";
-import type { Facts } from "./facts.js";
+import type { Facts, OfficeFacts } from "./facts.js";
 import { fundsFinding } from "./funds.js";
 import { ceremonyFinding } from "./handover.js";
 import { issuerFindings } from "./issuer.js";
@@ -17,6 +17,7 @@ import {
   portsFinding,
   seatsOf,
   silentCandidatesFinding,
+  spareOf,
   whyUnable,
 } from "./members.js";
 import { nodesFinding } from "./nodes.js";
@@ -116,10 +117,8 @@ function signing(facts: Facts): Finding | undefined {
   const age = span(Math.max(0, now - time));
   // No signature can be posted while the chain is halted, so in that case judge by the last block's time.
   if (Math.min(now, isAtStandstill(facts) ? status.blockTime : now) <= overdueFrom(facts, time)) {
-    const detail = facts.validatorsAsked
-      ? `Signing works: last signature ${age} ago.`
-      : `Validators not asked: last signature ${age} ago.`;
-    return { level: "good", title, detail, path };
+    const { level, words } = meaningOfSignature(facts, office);
+    return { level, title, detail: `${words}: last signature ${age} ago.`, path };
   }
   if (head === undefined)
     return {
@@ -136,6 +135,17 @@ function signing(facts: Facts): Finding | undefined {
     path,
     remedy: checkValidators(suspects(facts)),
   };
+}
+
+/** Says what a signature that is not overdue shows. It proves only the past, so any doubt about the present prevails. */
+function meaningOfSignature(facts: Facts, office: OfficeFacts): { readonly level: Level; readonly words: string } {
+  const { validatorsAsked, status, nodes, areKeysDisabled } = facts;
+  if (spareOf(office, seatsOf(office)) < 0)
+    return { level: "warning", words: "Too few members are known to be up and eligible" };
+  if (!validatorsAsked) return { level: "good", words: "Validators not asked" };
+  if (status.phase !== "live" || isAtStandstill(facts) || marginOf(0, nodes) < 0 || areKeysDisabled === true)
+    return { level: "note", words: "The ledger does not confirm that the committee signs" };
+  return { level: "good", words: "Signing works" };
 }
 
 /**

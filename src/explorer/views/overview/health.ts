@@ -41,9 +41,10 @@ export function healthOf(given: Facts): Health {
   const briefs = told.filter(isProblem).map(({ brief, title }) => brief ?? title.toLowerCase());
   const deadlines = [...(facts.endings ?? []), ...(facts.issuer?.deadlines ?? [])];
   const first = firstFailure({ ...facts.lasting, deadlines, isSigning: isSigning && !isAtStandstill(facts), now });
+  const spare = office && marginOf(Math.min(isSigning ? Infinity : -1, spareOf(office, seats)), nodes);
   return {
     level,
-    title: titleOf(facts, level),
+    title: titleOf(facts, level, findings),
     ...(worst === undefined ? {} : { problem: worst.title }),
     ...(briefs.length === 0 ? {} : { brief: capital(briefs.join(", ")) }),
     words: told.map(({ detail }) => detail).join(" "),
@@ -54,9 +55,7 @@ export function healthOf(given: Facts): Health {
     ...(first === undefined ? {} : { timeLeft: first }),
     ...(status.problem === undefined ? {} : { next: nextOf(facts) }),
     ...(signature === undefined ? {} : { signature }),
-    ...(office === undefined
-      ? {}
-      : { spare: marginOf(Math.min(isSigning ? Infinity : -1, spareOf(office, seats)), nodes) }),
+    ...(spare === undefined ? {} : { spare }),
     ...(nodes === undefined ? {} : { ledgerNodes: nodes }),
     seats,
     silentCandidates: office?.silentCandidates ?? [],
@@ -67,12 +66,14 @@ function isProblem({ level }: Finding): boolean {
   return level === "bad" || level === "warning";
 }
 
-function titleOf({ status, began, office, isDissolved, validatorsAsked }: Facts, level: Level): string {
+function titleOf(facts: Facts, level: Level, findings: readonly Finding[]): string {
+  const { status, began, office, isDissolved, validatorsAsked } = facts;
   if (isDissolved === true) return "The mesh is dissolved";
   if (status.problem !== undefined) return "The state of the mesh is unknown";
   if (began === undefined) return "The mesh has not started";
   if (office === undefined && (level === "good" || level === "note")) return "The mesh is being set up";
-  if (validatorsAsked || level === "bad") return TITLES[level];
+  const isSigning = findings.some((one) => one.title === SIGNATURES && one.level === "good");
+  if ((validatorsAsked && isSigning) || level === "bad") return TITLES[level];
   return level === "warning" ? "The mesh needs attention" : "The ledger shows no problem";
 }
 

@@ -5,7 +5,7 @@
 import { marginOf } from "../../../committee/core/margin.js";
 import type { Facts, OfficeFacts, SeatFacts } from "./facts.js";
 import type { Finding, Level, Seat } from "./view.js";
-import { LATE_SECONDS, capital, isNobody, listed, membersNamed, span } from "../../wording.js";
+import { capital, isNobody, listed, membersNamed, span } from "../../wording.js";
 
 /**
  * Number of missed posts of a revocation head after which a member counts as silent. A single one may only mean
@@ -60,7 +60,7 @@ export function spareOf({ margin }: OfficeFacts, seats: readonly Seat[]): number
 
 /**
  * Reports the members that are down or silent.
- * @param signing "good" if the ledger has a recent signature, "bad" if one is overdue
+ * @param signing "bad" if a signature is overdue
  */
 export function membersFinding({ office, nodes, now, labels }: Facts, signing: Level | undefined): Finding | undefined {
   if (office === undefined) return undefined;
@@ -76,11 +76,7 @@ export function membersFinding({ office, nodes, now, labels }: Facts, signing: L
   const margin = mayFail(marginOf(spare, nodes));
   let rest = isKnown ? margin : `if ${is} down, ${margin}`;
   if (spare >= 0 && signing === "bad") rest = `at least ${spare + 1} more cannot sign or post`;
-  if (spare < 0)
-    rest =
-      signing === "good"
-        ? "some of them must be up, since the committee signs"
-        : `without ${it} the committee cannot sign`;
+  if (spare < 0) rest = `without ${it} the committee cannot sign`;
   const newest = Math.max(0, ...silent.map(({ seen }) => seen?.source.time ?? 0));
   const last = newest === 0 ? "never seen on the ledger" : `last seen ${span(now - newest)} ago`;
   const several = isDown
@@ -129,16 +125,12 @@ export function silentCandidatesFinding({ office, labels }: Facts): Finding | un
 }
 
 /**
- * Says why the committee cannot sign, if the members' reports show that. An unreachable member is not counted as down
- * if the committee has signed since it stopped answering.
+ * Says why the committee cannot sign, if the members' reports show that. No signature outweighs them: it may predate
+ * the last failure.
  */
-export function whyUnable({ office, signature }: Facts): string | undefined {
+export function whyUnable({ office }: Facts): string | undefined {
   if (office?.seats.some(({ outage }) => outage !== undefined) !== true) return undefined;
-  const signed = signature?.source.time ?? 0;
-  const signing = office.seats.filter(
-    ({ account, outage }) =>
-      !isNobody(account) && (outage === undefined || signed > (outage.since ?? Infinity) + LATE_SECONDS),
-  );
+  const signing = office.seats.filter(({ account, outage }) => !isNobody(account) && outage === undefined);
   const waiting = office.seats.filter(({ outage }) => outage?.isWaiting);
   // If only one member is polled, its report of a missing quorum may be the only evidence.
   const isTold =

@@ -8,8 +8,6 @@ import { LATE_SECONDS } from "../../wording.js";
 export interface Outage {
   /** Describes the outage; displayed after the validator's name. */
   readonly words: string;
-  /** Since when it has not answered, seconds since 1970; undefined if it answers, and reports the fault itself. */
-  readonly since?: number;
   /** Set if the validator is running but waiting for other members. */
   readonly isWaiting?: true;
 }
@@ -64,7 +62,7 @@ export function outagesOf(
         named.some((other) => other.account === account && other.awaySince === undefined);
       if (account === "" || (runs && !isRegistered)) unexplained.push(address);
       else {
-        byAccount.set(account, { words: "does not answer", since: awaySince });
+        byAccount.set(account, { words: "does not answer" });
         conditions.set(account, conditionOf("network", "it does not answer"));
       }
     } else if (condition !== undefined) {
