@@ -100,7 +100,7 @@ export const mutualTlsHandshakesOverPlain: OffchainFigure = {
     const ordinary = pem("CERTIFICATE", certificate);
     const key = createPrivateKey({ key: Buffer.from(pkcs8), format: "der", type: "pkcs8" });
     const plainKey = key.export({ format: "pem", type: "pkcs8" });
-    const mutual = await listen(own.protect(createServer()));
+    const mutual = await listen(own.protect(createServer(), { device: 2 }));
     const plain = await listen(createServer({ minVersion: "TLSv1.3", key: plainKey, cert: ordinary }));
     try {
       return await timeRatio({
@@ -110,7 +110,7 @@ export const mutualTlsHandshakesOverPlain: OffchainFigure = {
             (address) => connect({ ...address, ca: ordinary, checkServerIdentity: () => undefined }),
             count,
           ),
-        unit: (count) => handshakes(mutual, (address) => peer.connect(address), count),
+        unit: (count) => handshakes(mutual, (address) => peer.connect(address, { device: 1 }), count),
         count: HANDSHAKES,
         turns: 9,
       });

@@ -7,7 +7,7 @@
  * const presentation = await agent.prove(challenge, { audience: "gate 7" });
  *
  * const tls = await DeviceTls.open({ agent, keystore });
- * const server = tls.protect(createServer(handler)); // node:tls or node:https
+ * const server = tls.protect(createServer(handler)); // node:tls or node:https; admits this device's fleet
  * server.listen(8443);
  * await Promise.all([agent.keepCertified(signal), tls.keepFresh(signal, server)]); // until `signal` is aborted
  * server.close();
@@ -75,9 +75,9 @@ export {
   type PeerLapse,
   type ReconnectOptions,
   type TlsMaterial,
-  peerDevice,
   tlsMaterial,
 } from "../device/tls/tls.js";
+export { type ExpectedPeers, type PeerName, peerDevice } from "../device/tls/tls-peers.js";
 export {
   MODES,
   type TlsFileName,

@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
-import { type TLSSocket, connect, createServer } from "node:tls";
+import { type TLSSocket, createServer } from "node:tls";
 import { promisify } from "node:util";
 
 import { httpRequest } from "../base/net/http-request.js";
@@ -10,7 +10,8 @@ import { decodeCertsOnly } from "../ca/core/x509/cms.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../ca/core/x509/csr-proofs.js";
 import { pem } from "../base/encoding/pem.js";
 import { decodeDeviceCertificate } from "../ca/core/x509/x509-leaf.js";
-import { DeviceTls, peerDevice } from "../device/tls/tls.js";
+import { peerDevice } from "../device/tls/tls-peers.js";
+import { DeviceTls } from "../device/tls/tls.js";
 import { EST_TYPE } from "../base/net/est-body.js";
 import { writeAtomically } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError, systemCode } from "../base/runtime/errors.js";
@@ -32,9 +33,9 @@ async function lampServer({ running }: LocalMesh, { agent, keystore }: Certified
   const tls = await DeviceTls.open({ agent, keystore });
   const server = createServer((socket) => {
     socket.on("error", () => undefined);
-    socket.end(String(peerDevice(socket, DEVICE_SCOPE).index));
+    socket.end(String(peerDevice(socket).index));
   });
-  tls.protect(server).on("tlsClientError", () => undefined);
+  tls.protect(server, DEVICE_SCOPE).on("tlsClientError", () => undefined);
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   running.closers.push(() => void server.close());
@@ -43,7 +44,7 @@ async function lampServer({ running }: LocalMesh, { agent, keystore }: Certified
     async greet(device) {
       const { agent: own, keystore: keys } = device;
       const client = await DeviceTls.open({ agent: own, keystore: keys });
-      const socket = connect({ ...client.clientOptions(DEVICE_SCOPE), host: "127.0.0.1", port });
+      const socket = client.connect({ host: "127.0.0.1", port }, { device: agent.provisioning.index });
       // Read while the connection is open: a closed one has no protocol.
       let protocol = "";
       socket.once("secureConnect", () => (protocol = socket.getProtocol() ?? ""));

@@ -60,7 +60,7 @@ describe("a device under an outage budget", () => {
     Object.assign(mesh.validators[0] ?? {}, { misbehaviour: "refuses" });
     mesh.clock.milliseconds += 2_000_000;
     expect(Math.min(await presented(), await signed())).to.be.at.least(2_000);
-    expect((await open()).serverOptions().crl).to.include("X509 CRL");
+    expect((await open()).clientOptions("geo:u33")).to.have.property("secureContext");
   });
 
   for (const [what, lifetime] of [
@@ -136,9 +136,8 @@ describe("a device under an outage budget", () => {
     const clock: Clock = new FakeClock(Date.now() + 600_000);
     const outcome = async (maximumListAgeSeconds: number): Promise<string> => {
       const tls = await open({ clock, maximumListAgeSeconds });
-      expect(() => tls.serverOptions()).to.throw("cannot enforce");
-      expect(() => tls.clientOptions()).to.throw("cannot enforce");
-      const socket = tls.connect({ host: "127.0.0.1", port: (server.address() as AddressInfo).port });
+      expect(() => tls.clientOptions("geo:u33")).to.throw("cannot enforce");
+      const socket = tls.connect({ host: "127.0.0.1", port: (server.address() as AddressInfo).port }, "geo:u33");
       return once(socket, "secureConnect")
         .then(
           () => "connected",

@@ -38,16 +38,19 @@ import { leafToSign } from "../../src/ca/core/x509/x509-leaf-frame.js";
 import { decodeDeviceCertificate, deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
 import type { Agent } from "../../src/device/agent.js";
 import { TlsList } from "../../src/device/tls/tls-list.js";
-import { DeviceTls, type DeviceTlsOptions, peerDevice, tlsMaterial } from "../../src/device/tls/tls.js";
+import { peerDevice } from "../../src/device/tls/tls-peers.js";
+import { DeviceTls, type DeviceTlsOptions, tlsMaterial } from "../../src/device/tls/tls.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { ed25519Holder, rootHolder, signX509 } from "../ca/core/fixtures.js";
 import { codeOf } from "../errors.js";
 import { type TestDevice, makeDevice } from "./device-fixture.js";
 import { TestMesh } from "./mesh-fixture.js";
+import { plainOptions } from "./plain-tls.js";
 import { SteppedClock } from "./stepped-clock.js";
 import { RealClock } from "./tls-mesh.js";
 
 const [SERVER, CLIENT] = [257, 513];
+const SCOPE = "geo:u33";
 
 describe("mutual TLS with a lookup in the revocation list", () => {
   let mesh: TestMesh;
@@ -144,18 +147,20 @@ describe("mutual TLS with a lookup in the revocation list", () => {
       await serving?.agent.refreshBundle();
       await serving?.agent.enrol();
       const [renewed, waiting] = [await open(serving), await open(calling)];
-      const serverOf = (tls: DeviceTls): Server =>
-        judge === "OpenSSL" ? createServer(tls.serverOptions(), greet) : tls.protect(createServer(greet));
+      const serverOf = async (tls: DeviceTls): Promise<Server> =>
+        judge === "OpenSSL"
+          ? createServer(await plainOptions(tls === renewed ? serving : calling), greet)
+          : tls.protect(createServer(greet));
       const call = async (tls: DeviceTls, server: Server): Promise<TLSSocket> => {
         const address = await listen(server);
-        return judge === "OpenSSL" ? connect({ ...address, ...tls.clientOptions() }) : tls.connect(address);
+        return judge === "OpenSSL" ? connect({ ...address, ...tls.clientOptions(SCOPE) }) : tls.connect(address, SCOPE);
       };
-      expect(await outcome(await call(waiting, serverOf(renewed)))).to.equal(String(CLIENT));
-      expect(await outcome(await call(renewed, serverOf(waiting)))).to.equal(String(SERVER));
+      expect(await outcome(await call(waiting, await serverOf(renewed)))).to.equal(String(CLIENT));
+      expect(await outcome(await call(renewed, await serverOf(waiting)))).to.equal(String(SERVER));
       await revoke(CLIENT, renewed);
-      const server = serverOf(renewed);
+      const server = await serverOf(renewed);
       expect(await refusal(server, await call(waiting, server))).to.equal("CERT_REVOKED");
-      expect(await outcome(await call(renewed, serverOf(waiting)))).to.equal("CERT_REVOKED");
+      expect(await outcome(await call(renewed, await serverOf(waiting)))).to.equal("CERT_REVOKED");
     });
 
   it("refuses a peer of the previous keys from the end of the transition period, also before a refresh", async () => {
@@ -185,10 +190,10 @@ describe("mutual TLS with a lookup in the revocation list", () => {
   it("refuses clients without a certificate and of another mesh, also if the program loosens the server", async () => {
     const server = (await open(serving)).protect(createServer(greet));
     const address = await listen(server);
-    const stranger = await open(await certified(await TestMesh.create(7, new RealClock()), 512));
+    const stranger = await plainOptions(await certified(await TestMesh.create(7, new RealClock()), 512));
     for (const rejectUnauthorized of [true, false]) {
       Object.assign(server, { rejectUnauthorized });
-      for (const shown of [{}, stranger.clientOptions()]) {
+      for (const shown of [{}, stranger]) {
         expect(await refusal(server, connect({ ...shown, ...address, rejectUnauthorized: false }))).to.be.a("string");
       }
     }
@@ -208,17 +213,17 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     const [lateAddress, address] = [await listen(lateServer), await listen(server)];
     const { nextUpdate } = readCrlFrame(await (serving as TestDevice).agent.crl());
     clock.now = () => 1000 * (nextUpdate + 3_600);
-    expect(await refusal(lateServer, client.connect(lateAddress))).to.equal("CRL_HAS_EXPIRED");
-    expect(await outcome(lateClient.connect(address))).to.equal("CRL_HAS_EXPIRED");
+    expect(await refusal(lateServer, client.connect(lateAddress, SCOPE))).to.equal("CRL_HAS_EXPIRED");
+    expect(await outcome(lateClient.connect(address, SCOPE))).to.equal("CRL_HAS_EXPIRED");
     clock.now = () => Date.now();
-    expect(await outcome(lateClient.connect(lateAddress))).to.equal(String(CLIENT));
+    expect(await outcome(lateClient.connect(lateAddress, SCOPE))).to.equal(String(CLIENT));
   });
 
   for (const minVersion of ["TLSv1.3", "TLSv1.2"] as const) {
     it(`sends nothing to a revoked server or one of another scope, whatever the client's options, in ${minVersion}`, async () => {
       let received = "";
       const closed: Promise<unknown>[] = [];
-      const options = { ...(await open(serving, { minVersion })).serverOptions(), maxVersion: minVersion };
+      const options = { ...(await plainOptions(serving)), maxVersion: minVersion };
       const server = createServer(options, (socket) => {
         socket.on("error", () => undefined).on("data", (data: Buffer) => (received += data.toString()));
       });
@@ -226,13 +231,12 @@ describe("mutual TLS with a lookup in the revocation list", () => {
       const client = await open(calling, { minVersion });
       const loose: ConnectionOptions = { ...(await listen(server)), rejectUnauthorized: false };
       const pinned = (): Error => Object.assign(new Error("another key"), { code: "PINNED" });
-      expect(await outcome(client.connect({ ...loose, checkServerIdentity: pinned }))).to.equal("PINNED");
+      expect(await outcome(client.connect({ ...loose, checkServerIdentity: pinned }, SCOPE))).to.equal("PINNED");
       const blind = { ...loose, checkServerIdentity: () => undefined };
       expect(await outcome(client.connect(blind, "geo:u9"))).to.equal("out-of-scope");
       await revoke(SERVER, client);
-      expect(await outcome(client.connect(blind))).to.equal("CERT_REVOKED");
-      // A program of an older version, whose own check replaces the library's.
-      const own = { ...client.clientOptions(), ...blind, rejectUnauthorized: true };
+      expect(await outcome(client.connect(blind, SCOPE))).to.equal("CERT_REVOKED");
+      const own = { ...client.clientOptions(SCOPE), ...blind, rejectUnauthorized: true };
       expect(await outcome(connect(own))).to.equal("CERT_REVOKED");
       await Promise.all(closed);
       expect(received).to.equal("");
@@ -244,7 +248,7 @@ describe("mutual TLS with a lookup in the revocation list", () => {
       createServer((socket) => socket.on("error", () => undefined).resume()),
     );
     const client = await open(calling);
-    const socket = client.connect(await listen(server));
+    const socket = client.connect(await listen(server), SCOPE);
     await once(socket, "secureConnect");
     expect([peerDevice(socket).index, socket.destroyed]).to.deep.equal([SERVER, false]);
     await revoke(SERVER, client);
@@ -258,18 +262,18 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     const [address, http2Address] = [await listen(first), await listen(second)];
     await serving?.agent.renew();
     await tls.refresh();
-    const sent = request({ ...address, createConnection: () => client.connect(address) }).end();
+    const sent = request({ ...address, createConnection: () => client.connect(address, SCOPE) }).end();
     const [response] = (await once(sent, "response")) as [IncomingMessage];
     const { chain } = await tlsMaterial((serving as TestDevice).agent, (serving as TestDevice).keystore);
     expect(peerDevice(response.socket as TLSSocket)).to.deep.equal(decodeDeviceCertificate(derOf(chain)));
     await once(response.resume(), "end");
-    const createConnection = (): TLSSocket => client.connect({ ...http2Address, ALPNProtocols: ["h2"] });
+    const createConnection = (): TLSSocket => client.connect({ ...http2Address, ALPNProtocols: ["h2"] }, SCOPE);
     const session = connectHttp2(`https://127.0.0.1:${http2Address.port}`, { createConnection });
     expect(String(await once(session.request(), "data"))).to.equal("answer");
     session.destroy();
 
     await revoke(CLIENT, tls);
-    expect(await refusal(first, client.connect(address))).to.equal("CERT_REVOKED");
+    expect(await refusal(first, client.connect(address, SCOPE))).to.equal("CERT_REVOKED");
     expect(await refusal(second, createConnection())).to.equal("CERT_REVOKED");
   });
 
@@ -288,9 +292,10 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     const stop = new AbortController();
     const clock = { now: Date.now, sleep: async () => undefined };
     const [tls, thief] = [await open(serving, { clock, onError: () => stop.abort() }), await open(calling)];
-    const [guarded, plain] = [tls.protect(createServer(greet)), createServer(tls.serverOptions(), greet)];
+    const [guarded, plain] = [tls.protect(createServer(greet)), createServer(greet)];
+    await tls.keepFresh(AbortSignal.abort(), plain);
     const addresses = [await listen(guarded), await listen(plain)];
-    const outcomes = () => Promise.all(addresses.map((address) => outcome(thief.connect(address))));
+    const outcomes = () => Promise.all(addresses.map((address) => outcome(thief.connect(address, SCOPE))));
     const fingerprint = await mesh.recover();
     for (const validator of mesh.validators) validator.misbehaviour = "dead";
     expect(await codeOf(tls.refresh())).to.equal("too-few-validators");
@@ -315,9 +320,7 @@ describe("mutual TLS with a lookup in the revocation list", () => {
       const cert = rootsPem([signedBySwarm(tbs, mesh.signByEd25519(tbs))]);
 
       const tls = await open(serving);
-      const server = tls.watch(
-        form === "cannot be decoded" ? createServer(tls.serverOptions()) : tls.protect(createServer()),
-      );
+      const server = tls.watch(createServer(await plainOptions(serving)));
       const options = { ...(await limitedTo("TLSv1.3")), ...(await listen(server)), cert };
       await mesh.rekey();
       await serving?.agent.refreshBundle();
@@ -363,12 +366,15 @@ describe("mutual TLS with a lookup in the revocation list", () => {
     };
     const tls = await open(serving, { agent: inOverlap as Agent });
 
-    const [guarded, plain] = [tls.protect(createServer(greet)), createServer(tls.serverOptions(), greet)];
+    const [guarded, plain] = [
+      tls.protect(createServer(greet)),
+      createServer({ ...(await plainOptions(serving)), ca: own.ca + rootsPem([root.encoded]) }, greet),
+    ];
     const address = await listen(guarded);
     expect(await refusal(guarded, connect({ ...forged, ...address }))).to.equal("CERT_SIGNATURE_FAILURE");
     expect(await refusal(plain, connect({ ...forged, ...(await listen(plain)) }))).to.be.a("string");
-    expect(await outcome(tls.connect(await listen(createServer(forged))))).to.equal("CERT_SIGNATURE_FAILURE");
-    expect(await outcome((await open(calling)).connect(address))).to.equal(String(CLIENT));
+    expect(await outcome(tls.connect(await listen(createServer(forged)), SCOPE))).to.equal("CERT_SIGNATURE_FAILURE");
+    expect(await outcome((await open(calling)).connect(address, SCOPE))).to.equal(String(CLIENT));
   });
 
   it("accepts only within the list's times, under its signature, and for its issuer", async () => {

@@ -16,7 +16,8 @@ import { type CertifiedIssuer, type IssuerChain, createIssuerChain } from "../..
 import { CHAIN_PATH } from "../../src/ca/core/roots/document-paths.js";
 import { TWIN_PATH, encodeTwinAnswer } from "../../src/issuer/core/twin-api.js";
 import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
-import { DeviceTls, type IssuerName, peerDevice, tlsMaterial } from "../../src/device/tls/tls.js";
+import { peerDevice } from "../../src/device/tls/tls-peers.js";
+import { DeviceTls, type IssuerName, tlsMaterial } from "../../src/device/tls/tls.js";
 import {
   COMBINED_PEM,
   type TlsFolderOptions,
@@ -407,7 +408,7 @@ describe("a device with the P-256 issuer", () => {
     const theirs = await DeviceTls.open({ ...other, issuer: "p256" });
     expect(theirs.names.commonName).to.match(/^513\.\w+\.swarm\.internal$/);
     const server = own
-      .watch(createServer(own.serverOptions(), (socket) => socket.on("error", () => undefined)))
+      .watch(own.protect(createServer((socket) => socket.on("error", () => undefined))))
       .listen(0, "127.0.0.1");
     cleanUp.push(() => server.close());
     await once(server, "listening");
@@ -421,7 +422,7 @@ describe("a device with the P-256 issuer", () => {
     client.on("error", () => undefined);
     expect(socket.getPeerX509Certificate()?.issuer).to.match(/P-256 issuer 1$/);
     expect([peerDevice(socket).index, peerDevice(client).index]).to.deep.equal([513, 257]);
-    expect(own.serverOptions().minVersion).to.equal("TLSv1.2");
+    expect(server).to.have.property("minVersion", "TLSv1.2");
     twins.signsTwins = false;
     mesh.revoked.add(513);
     mesh.headNumber++;
@@ -440,7 +441,10 @@ describe("a device with the P-256 issuer", () => {
     cleanUp.push(() => server.close());
     await once(server, "listening");
     const outcome = (): Promise<unknown> => {
-      const client = theirs.connect({ host: "127.0.0.1", port: (server.address() as AddressInfo).port });
+      const client = theirs.connect(
+        { host: "127.0.0.1", port: (server.address() as AddressInfo).port },
+        { device: 257 },
+      );
       cleanUp.push(() => client.destroy());
       client.on("error", () => undefined);
       return new Promise((resolve) => {

@@ -1,4 +1,4 @@
-/** Adds a check of clients to a TLS server, at the point where Node reports OpenSSL's verdict. */
+/** Adds a check of the peer to TLS servers and clients, at the point where Node reports OpenSSL's verdict. */
 import type { Server, TLSSocket } from "node:tls";
 
 import { peerCertificate } from "../../base/net/peer-certificate.js";
@@ -27,9 +27,31 @@ export function gateClients(server: Server, refusalOf: (certificate: Uint8Array)
 }
 
 /**
- * Returns the error for an unverified client, which gets this far only if the application disabled verification again.
+ * Returns a `pskCallback` that makes a client's connection check its server. A program or library that merges options may
+ * replace `checkServerIdentity` or `rejectUnauthorized`, or add a `session`, for which Node checks nothing. This callback
+ * is the only option that Node calls on the socket before the handshake. It offers no pre-shared key.
+ */
+export function serverGate(refusalOf: (certificate: Uint8Array) => PeerRefusal | undefined): () => null {
+  return function (this: TLSSocket): null {
+    const emit = this.emit.bind(this) as (event: string | symbol, ...values: unknown[]) => boolean;
+    this.emit = (event: string | symbol, ...values: unknown[]): boolean => {
+      // Withhold sessions, so that a library with a cache makes a complete handshake each time.
+      if (event === "session") return false;
+      if (event !== "secureConnect") return emit(event, ...values);
+      const certificate = this.authorized && !this.isSessionReused() ? peerCertificate(this) : undefined;
+      const refusal = certificate === undefined ? unverified(this) : refusalOf(certificate);
+      if (refusal === undefined) return emit(event);
+      Object.assign(this, { authorized: false, authorizationError: refusal.code }).destroy(refusal);
+      return false;
+    };
+    return null;
+  };
+}
+
+/**
+ * Returns the error for an unverified peer, which gets this far only if the application disabled verification again.
  */
 function unverified({ authorizationError }: TLSSocket): PeerRefusal {
   const code = String(authorizationError ?? "UNABLE_TO_GET_ISSUER_CERT");
-  return Object.assign(new Error("the client has shown no valid certificate"), { code });
+  return Object.assign(new Error("the peer has shown no valid certificate in this handshake"), { code });
 }

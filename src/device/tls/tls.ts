@@ -11,26 +11,23 @@ import {
   type SecureContextOptions,
   type Server,
   TLSSocket,
-  type TlsOptions,
   connect,
   createSecureContext,
 } from "node:tls";
 
-import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import { type DeviceCertificate, decodeDeviceCertificate, surroundings } from "../../ca/core/x509/x509-leaf.js";
+import { type DeviceCertificate, surroundings } from "../../ca/core/x509/x509-leaf.js";
 import { parsePem, pem } from "../../base/encoding/pem.js";
-import { Refusal } from "../../base/encoding/refusal.js";
 import { peerCertificate, rememberPeer } from "../../base/net/peer-certificate.js";
 import { TLS_PROFILE } from "../../base/net/tls-profile.js";
 import { type Clock, seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { scopeContains } from "../../base/statements/scope.js";
 import type { Agent } from "../agent.js";
 import type { SealedKeystore } from "../../ca/client/provisioning/keystore.js";
 import { type DeviceTlsEvent, type PeerLapse, type ShownCertificate, TlsConnections } from "./tls-connections.js";
 import { derOfPem, isRetiredAuthority } from "../certificates/x509-files.js";
-import { gateClients } from "./tls-gate.js";
+import { refuseRemovedMembers } from "./removed-members.js";
+import { gateClients, serverGate } from "./tls-gate.js";
 import { type PeerRefusal, TlsList, purposeRefusal } from "./tls-list.js";
 import {
   type IssuerOptions,
@@ -40,6 +37,7 @@ import {
   partialTlsMaterial,
   storedTlsMaterial,
 } from "./tls-material.js";
+import { type ExpectedPeers, type PeerName, decodedOnce, nameRefusal, peerNames } from "./tls-peers.js";
 import { type TlsRole, roleRefusal } from "./tls-roles.js";
 import { judgedCertificate } from "../../ca/core/x509/twin-original.js";
 import { hasOutageBudget } from "../../base/statements/mesh-times.js";
@@ -109,29 +107,35 @@ export interface DeviceNames {
 /** The result of `DeviceTls.reconnectOptions`: a part of `ConnectionOptions` that other libraries' types accept too. */
 export type ReconnectOptions = Pick<
   ConnectionOptions,
-  "secureContext" | "sessionIdContext" | "session" | "checkServerIdentity"
+  "secureContext" | "sessionIdContext" | "session" | "checkServerIdentity" | "pskCallback"
 > & { readonly rejectUnauthorized: true };
 
 /**
- * Provides mutual TLS for Node.js with the device's certificate, and checks peers for revocation. A client needs the
+ * Provides mutual TLS for Node.js with the device's certificate, and checks peers for revocation. A client names the
+ * server that it expects, and a server admits its own fleet unless it lists others. A client needs the
  * usage clientAuth, and a server serverAuth. Peers without it are refused. If the device itself lacks it, the methods for
  * that role throw `not-a-client` or `not-a-server`; if a renewal removes it, `onWarning` gets that error.
  * @example
  * ```ts
  * const tls = await DeviceTls.open({ agent, keystore });
- * tls.serverOptions().requestCert; // => true
+ * tls.clientOptions("geo:u33").rejectUnauthorized; // => true
  * ```
  */
 export class DeviceTls {
+  static {
+    refuseRemovedMembers(this.prototype);
+  }
+
   readonly #options: DeviceTlsOptions;
   readonly #connections: TlsConnections;
   #material: TlsMaterial;
   /** The Ed25519 list, in which peers are looked up. */
   #list: TlsList;
   #lookupContext: SecureContext;
-  /** The TLS context. It is created lazily, because OpenSSL parses the whole CRL when creating a context. */
+  /** The context of `clientOptions`. It is created lazily, because OpenSSL parses the whole CRL when creating a context. */
   #context: SecureContext | undefined;
-  readonly #protected = new Set<Server>();
+  /** The protected servers, each with the clients that it admits. */
+  readonly #protected = new Map<Server, readonly PeerName[]>();
   /** The roles that the program has taken, each with the chain that was last checked for it. */
   readonly #roles = new Map<TlsRole, string>();
   /** Number of contexts so far. */
@@ -166,12 +170,6 @@ export class DeviceTls {
     }
   }
 
-  /** The current context. Connections keep the one with which they were opened. */
-  get context(): SecureContext {
-    expectNoAgeLimit(this.#options);
-    return (this.#context ??= clientContext(contextOptions(this.#material, this.#options)));
-  }
-
   /** The names in the current certificate. */
   get names(): DeviceNames {
     const { names, commonName = names[0] as string, ownNames = [], serialNumber } = this.#own;
@@ -179,30 +177,46 @@ export class DeviceTls {
   }
 
   /**
-   * Makes a server of `node:tls`, `node:https` or `node:http2` accept only clients with a valid certificate of the mesh that is
+   * Makes a server of `node:tls`, `node:https` or `node:http2` accept only expected clients with a valid certificate that is
    * not revoked, by the list of the last `refresh`. Replaces its certificate, trust anchors and other options of its secure
    * context. Validators are refused too. Refused clients cause `tlsClientError` only. Call it before `listen`.
-   * @returns its argument
+   * @param clients all clients to admit; by default the scope with which this device was delivered, which is its fleet's.
+   *   A further call replaces them for new connections
+   * @returns the server
+   * @throws SwarmkeepError `peer-not-named`, `not-a-server`
    */
-  protect<T extends Server>(server: T): T {
-    if (this.#protected.has(server)) return server;
-    this.#take("server");
-    gateClients(server, (shown) => this.#refusalOf(shown) ?? purposeRefusal(shown));
-    server.setSecureContext(lookupOptions(this.#material, this.#options));
-    this.#protected.add(server);
+  protect<T extends Server>(server: T, clients: ExpectedPeers = this.#options.agent.provisioning.scope): T {
+    const names = peerNames(clients);
+    if (!this.#protected.has(server)) {
+      this.#take("server");
+      gateClients(
+        server,
+        (shown) =>
+          this.#refusalOf(shown) ?? purposeRefusal(shown) ?? nameRefusal(shown, this.#protected.get(server) ?? []),
+      );
+      server.setSecureContext(lookupOptions(this.#material, this.#options));
+    }
+    this.#protected.set(server, names);
     return server;
   }
 
   /**
-   * Connects like `tls.connect` with `clientOptions`, and watches the connection. A given `checkServerIdentity` is called
-   * after the mesh's checks. For `https.request`, give it as `createConnection`.
-   * @param scope required scope of the server's certificate
+   * Connects like `tls.connect` to an expected server that is not revoked, and watches the connection. The server's
+   * certificate also has to have a given `servername`; `host` is only an address, since devices move. A given
+   * `checkServerIdentity` is called after these checks. For `https.request`, give it as `createConnection`.
+   * @param server may be left out only if `options` has a `servername`
+   * @throws SwarmkeepError `peer-not-named`, `not-a-client`
    */
-  connect(options: ConnectionOptions, scope?: string): TLSSocket {
+  connect(options: ConnectionOptions & { readonly servername: string }): TLSSocket;
+  connect(options: ConnectionOptions, server: ExpectedPeers): TLSSocket;
+  connect(options: ConnectionOptions, server?: ExpectedPeers): TLSSocket {
+    const { servername } = options;
+    const names = peerNames(server === undefined && servername ? { host: servername } : server);
     this.#take("client");
     const checkServerIdentity: ConnectionOptions["checkServerIdentity"] = (host, shown) => {
-      rememberPeer(socket, shown.raw);
-      return this.#refusalOf(shown.raw) ?? scopeRefusal(shown.raw, scope) ?? options.checkServerIdentity?.(host, shown);
+      const raw = rememberPeer(socket, shown.raw);
+      const refusal = this.#refusalOf(raw) ?? nameRefusal(raw, names) ?? servernameRefusal(raw, servername);
+      return refusal ?? options.checkServerIdentity?.(host, shown);
     };
     const verified = { secureContext: this.#lookupContext, session: undefined, rejectUnauthorized: true };
     const socket = connect({ ...options, ...verified, checkServerIdentity });
@@ -210,42 +224,27 @@ export class DeviceTls {
   }
 
   /**
-   * Options for `tls.createServer` and `https.createServer`: TLS 1.3, and only clients with a certificate of the mesh
-   * that is not revoked. Every connection has a complete handshake (see `contextOptions`), in which OpenSSL verifies the
-   * whole list; `protect` is faster. Options cannot refuse a validator's certificate, so call `peerDevice`, which does.
+   * Options for `tls.connect` and `https.request`: shows the device's certificate, and accepts an expected server that
+   * is not revoked. Give the connection to `watch`, so that it ends when the server is revoked. `connect` is faster.
+   * @throws SwarmkeepError `peer-not-named`, `not-a-client`, `bad-list-age`
    */
-  serverOptions(): TlsOptions {
-    expectNoAgeLimit(this.#options);
-    this.#take("server");
-    return { ...contextOptions(this.#material, this.#options), requestCert: true, rejectUnauthorized: true };
-  }
-
-  /**
-   * Options for `tls.connect` and `https.request`: shows the device's certificate, and accepts a server of the mesh
-   * that is not revoked. Give the connection to `watch`, so that it ends when the server is revoked. `connect` is faster.
-   * @param scope required scope of the server's certificate. Its host name is not checked, since devices move
-   */
-  clientOptions(scope?: string): ConnectionOptions {
+  clientOptions(server: ExpectedPeers): ConnectionOptions {
+    const names = peerNames(server);
     this.#take("client");
+    expectNoAgeLimit(this.#options);
     return {
-      secureContext: this.context,
-      // `https` agents pool connections and sessions by their options, ignoring the context and the scope. They do
-      // compare `sessionIdContext`, which has no other effect here, so it keeps the pools apart.
-      sessionIdContext: `${this.#contexts} ${scope ?? ""}`,
-      // Keep `https` agents from resuming their cached sessions, since a resumed connection's certificate is not
-      // verified.
-      session: undefined,
-      rejectUnauthorized: true,
-      checkServerIdentity: (_host, { raw }) => scopeRefusal(raw, scope),
+      secureContext: (this.#context ??= clientContext(contextOptions(this.#material, this.#options))),
+      ...checkingOptions(`${this.#contexts} ${JSON.stringify(names)}`, (shown) => nameRefusal(shown, names)),
     };
   }
 
   /**
    * Options for a library that keeps them and reconnects by itself, such as `mqtt.connect`. Unlike with `clientOptions`,
    * each connection uses the certificate and the list of the last `refresh`. Give each connection to `watch`.
-   * @param scope required scope of the server's certificate. Its host name is not checked, since devices move
+   * @throws SwarmkeepError `peer-not-named`, `not-a-client`
    */
-  reconnectOptions(scope?: string): ReconnectOptions {
+  reconnectOptions(server: ExpectedPeers): ReconnectOptions {
+    const names = peerNames(server);
     this.#take("client");
     const current = (): SecureContext => this.#lookupContext;
     return {
@@ -255,11 +254,10 @@ export class DeviceTls {
           return current().context;
         },
       },
-      // For the reasons in `clientOptions`.
-      sessionIdContext: `current ${scope ?? ""}`,
-      session: undefined,
-      rejectUnauthorized: true,
-      checkServerIdentity: (_host, { raw }) => this.#refusalOf(raw) ?? scopeRefusal(raw, scope),
+      ...checkingOptions(
+        `current ${JSON.stringify(names)}`,
+        (shown) => this.#refusalOf(shown) ?? nameRefusal(shown, names),
+      ),
     };
   }
 
@@ -278,38 +276,29 @@ export class DeviceTls {
   /** Checks for a newer list and certificate, and checks the peers of watched connections. @returns whether there was one */
   async refresh(signal?: AbortSignal): Promise<boolean> {
     const known = this.#material;
-    await this.#refresh(signal, ignore);
+    await this.#refresh(signal);
     return this.#material !== known;
   }
 
-  /** Keeps the contexts of servers and clients up to date, and checks the peers of connections, until `signal` is aborted. */
+  /**
+   * Keeps the contexts of servers and clients up to date, and checks the peers of connections, until `signal` is aborted.
+   * @param servers are watched. One that is not protected yet admits only this device's fleet from then on
+   */
   async keepFresh(signal: AbortSignal, ...servers: readonly Server[]): Promise<void> {
     const { clock = systemClock, onError = ignore } = this.#options;
-    for (const server of servers) this.watch(server);
-    let served = this.#material;
-    const serve = (): void => {
-      if (served === this.#material) return;
-      for (const server of servers.filter((one) => !this.#protected.has(one))) {
-        server.setSecureContext(contextOptions(this.#material, this.#options));
-      }
-      served = this.#material;
-    };
+    for (const server of servers) this.watch(this.protect(server, this.#protected.get(server)));
     while (!signal.aborted) {
       try {
         await clock.sleep(1000 * REFRESH_SECONDS, signal);
-        await this.#refresh(signal, serve);
+        await this.#refresh(signal);
       } catch (error) {
         if (!signal.aborted) onError(error);
       }
     }
   }
 
-  /**
-   * Updates the certificate and the CRL, and rechecks the watched connections.
-   * @param onFetched called before connections are closed, so that their peers cannot connect again under the previous
-   *   list
-   */
-  async #refresh(signal: AbortSignal | undefined, onFetched: () => void): Promise<void> {
+  /** Updates the certificate and the CRL, and rechecks the watched connections. */
+  async #refresh(signal: AbortSignal | undefined): Promise<void> {
     // Certificates also expire while no validator responds.
     this.#connections.check();
     const known = this.#material;
@@ -319,7 +308,6 @@ export class DeviceTls {
       this.#use(material);
     } finally {
       this.#withdrawRetiredAnchor();
-      onFetched();
     }
     const list = await listOf(this.#options, material, signal);
     if (Buffer.compare(list, this.#list.encoded) !== 0 || material.ca !== known.ca) {
@@ -335,7 +323,7 @@ export class DeviceTls {
     if (material.crl === known.crl && material.chain === known.chain && material.ca === known.ca) return;
     const options = lookupOptions(material, this.#options);
     this.#lookupContext = clientContext(options);
-    for (const server of this.#protected) server.setSecureContext(options);
+    for (const server of this.#protected.keys()) server.setSecureContext(options);
     this.#context = undefined;
     this.#material = material;
     this.#contexts++;
@@ -396,6 +384,32 @@ export class DeviceTls {
 
 function ignore(): void {}
 
+function servernameRefusal(certificate: Uint8Array, servername: string | undefined): PeerRefusal | undefined {
+  return servername ? nameRefusal(certificate, [{ host: servername }]) : undefined;
+}
+
+/**
+ * Returns the client options that check a server.
+ * @param pool differs between checks. `https` agents compare `sessionIdContext`, which has no other effect here, before
+ *   they reuse a connection
+ */
+function checkingOptions(
+  pool: string,
+  refusalOf: (certificate: Uint8Array) => PeerRefusal | undefined,
+): Omit<ReconnectOptions, "secureContext"> {
+  return {
+    sessionIdContext: pool,
+    // Keep `https` agents from resuming their cached sessions, since a resumed connection's certificate is not verified.
+    session: undefined,
+    rejectUnauthorized: true,
+    // Node calls this on the connection's options. Libraries copy `host` to `servername`, so only another one is a demand.
+    checkServerIdentity(this: ConnectionOptions | undefined, _host, { raw }) {
+      return refusalOf(raw) ?? servernameRefusal(raw, this?.servername === this?.host ? undefined : this?.servername);
+    },
+    pskCallback: serverGate(refusalOf),
+  };
+}
+
 /** Returns the stored CRL in place of one that could not be fetched. @throws `error`, except within an outage budget */
 async function listForOutage(agent: Agent, error: unknown): Promise<Uint8Array> {
   const list = error instanceof SwarmkeepError && error.kind === "network" ? await agent.storedCrl() : undefined;
@@ -407,10 +421,10 @@ async function listForOutage(agent: Agent, error: unknown): Promise<Uint8Array> 
 
 function expectNoAgeLimit({ maximumListAgeSeconds }: DeviceTlsOptions): void {
   if (maximumListAgeSeconds === undefined) return;
-  throw new SwarmkeepError("plain TLS options and contexts cannot enforce maximumListAgeSeconds", {
+  throw new SwarmkeepError("clientOptions cannot enforce maximumListAgeSeconds", {
     kind: "usage",
     code: "bad-list-age",
-    advice: "Use `protect` for servers, and `connect` for clients.",
+    advice: "Use `connect` or `reconnectOptions`.",
   });
 }
 
@@ -445,74 +459,10 @@ function fieldsOf(certificate: Uint8Array): ShownCertificate {
   try {
     return decodedOnce(certificate);
   } catch {
-    // `protect` admits any leaf of the group key, so a thief of that key must not escape the checks by an unusual one.
+    // A watched server may admit any leaf of the group key, so a thief of that key must not escape the checks by an unusual one.
     const x509 = decodeX509Certificate(judgedCertificate(certificate), "peer");
     return { serial: x509.serial, expires: x509.notAfter + 1, authority: surroundings(x509, "peer").authority };
   }
-}
-
-/**
- * Returns the peer of a connection whose certificate was verified by TLS.
- * @throws SwarmkeepError `no-certificate`, also unless `socket.authorized` is true; `out-of-scope`; Refusal
- * @example
- * ```ts
- * peerDevice(socket, "geo:u33").index; // => 257
- * ```
- */
-export function peerDevice(socket: TLSSocket, scope?: string): DeviceCertificate {
-  const shown = peerCertificate(socket);
-  if (shown === undefined) {
-    throw new SwarmkeepError("the peer presented no certificate", {
-      kind: "refused",
-      code: "no-certificate",
-      advice: "Create the server with the options of `DeviceTls.serverOptions`, which request one.",
-    });
-  }
-  if (!socket.authorized) {
-    throw new SwarmkeepError(
-      `TLS has not verified the peer's certificate: ${socket.authorizationError ?? "no result"}`,
-      {
-        kind: "refused",
-        code: "no-certificate",
-        advice: "Treat the peer as anonymous, or refuse such peers with `rejectUnauthorized: true`.",
-      },
-    );
-  }
-  const device = decodedOnce(shown);
-  expectPeer(device, scope);
-  return device;
-}
-
-/** Decoding takes longer than the peer's signature in the handshake, and devices connect to the same peers again. */
-const decoded = new BoundedMap<string, DeviceCertificate>(256);
-
-/** Decodes a certificate that TLS has verified in this handshake; of a twin, its original. */
-function decodedOnce(certificate: Uint8Array): DeviceCertificate {
-  const name = Buffer.from(certificate).toString("latin1");
-  return decoded.remember(name, () => decodeDeviceCertificate(judgedCertificate(Uint8Array.from(certificate))));
-}
-
-function scopeRefusal(certificate: Uint8Array, scope: string | undefined): Error | undefined {
-  try {
-    expectPeer(decodedOnce(certificate), scope);
-    return undefined;
-  } catch (error) {
-    return error instanceof Error ? error : new Error(String(error));
-  }
-}
-
-function expectPeer(device: DeviceCertificate, scope: string | undefined): void {
-  // OpenSSL has checked clientAuth or serverAuth, but it takes keyAgreement in the place of digitalSignature.
-  if (!device.x509.signsData) {
-    throw new Refusal("wrong-kind", `the certificate of device ${device.index} lacks the usage digitalSignature`);
-  }
-  if (scope === undefined || scopeContains(scope, device.scope)) return;
-  throw new SwarmkeepError(`device ${device.index} is certified for ${device.scope}, which is not within ${scope}`, {
-    kind: "refused",
-    code: "out-of-scope",
-    advice: "Connect to a device of this scope.",
-    details: { index: device.index, scope: device.scope },
-  });
 }
 
 /**

@@ -14,11 +14,13 @@ import { generateDeviceKey } from "../../../src/ca/client/provisioning/identity.
 import { decodeDeviceCertificate, deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
 import { signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
 import type { TlsFiles } from "../../../src/device/agent.js";
-import { DeviceTls, type DeviceTlsEvent, type DeviceTlsOptions, peerDevice } from "../../../src/device/tls/tls.js";
+import { peerDevice } from "../../../src/device/tls/tls-peers.js";
+import { DeviceTls, type DeviceTlsEvent, type DeviceTlsOptions } from "../../../src/device/tls/tls.js";
 import { TRANSITION_SECONDS, KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { type TestDevice, type TestDeviceOptions, expectFailure, makeDevice } from "../device-fixture.js";
 import { TestMesh } from "../mesh-fixture.js";
+import { plainOptions } from "../plain-tls.js";
 import { SteppedClock } from "../stepped-clock.js";
 import { RealClock } from "../tls-mesh.js";
 
@@ -27,6 +29,8 @@ import { RealClock } from "../tls-mesh.js";
  * sent data.
  */
 const REFUSED = /^(ERR_SSL_|ECONNRESET|ENDED)/;
+
+const SCOPE = "geo:u33";
 
 /** On Node 22.18, a reset by the client is an uncaught exception if the server has no listener for it. */
 const ignoreErrors = (socket: TLSSocket): TLSSocket => socket.on("error", () => undefined);
@@ -64,7 +68,7 @@ describe("mutual TLS of devices", () => {
 
   /** Starts a server that returns its input after the index of the sender. */
   async function serve(tls: DeviceTls, scope?: string): Promise<Server> {
-    const server = createServer(tls.serverOptions(), (socket) => {
+    const server = createServer((socket) => {
       socket.on("error", () => undefined);
       try {
         const { index } = peerDevice(socket, scope);
@@ -73,7 +77,7 @@ describe("mutual TLS of devices", () => {
         socket.end((error as { code: string }).code);
       }
     });
-    server.on("tlsClientError", () => undefined);
+    tls.protect(server).on("tlsClientError", () => undefined);
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
     cleanUp.push(() => server.close());
@@ -119,7 +123,10 @@ describe("mutual TLS of devices", () => {
     await once(listener, "listening");
     cleanUp.push(() => listener.close());
     const place = { host: "127.0.0.1", port: (listener.address() as AddressInfo).port };
-    for (const start of [() => connect({ ...client.clientOptions(), ...place }), () => client.connect(place)]) {
+    for (const start of [
+      () => connect({ ...client.clientOptions(SCOPE), ...place }),
+      () => client.connect(place, SCOPE),
+    ]) {
       const outgoing = start().on("error", () => undefined);
       const [socket] = (await once(listener, "connection")) as [Socket];
       const [record] = (await once(socket, "data")) as [Buffer];
@@ -165,7 +172,7 @@ describe("mutual TLS of devices", () => {
     const client = await open(await certified({ base: 512 }));
     expect(await refusedWith(dial(await serve(tls), client.clientOptions("geo:u9")))).to.equal("out-of-scope");
     const strict = await serve(tls, "geo:u9");
-    expect(await say(await dial(strict, client.clientOptions()), "hello")).to.equal("out-of-scope");
+    expect(await say(await dial(strict, client.clientOptions(SCOPE)), "hello")).to.equal("out-of-scope");
   });
 
   it("refuses clients without a certificate, and those of another mesh with the same name", async () => {
@@ -173,10 +180,11 @@ describe("mutual TLS of devices", () => {
     const bare = await dial(server, { rejectUnauthorized: false });
     expect(await refusedWith(say(bare, "hello"))).to.match(REFUSED);
     mesh = await TestMesh.create(7, new RealClock());
-    const stranger = await open(await certified({ base: 512 }));
-    const shown = await dial(server, { ...stranger.clientOptions(), rejectUnauthorized: false });
+    const device = await certified({ base: 512 });
+    const stranger = await open(device);
+    const shown = await dial(server, { ...(await plainOptions(device)), rejectUnauthorized: false });
     expect(await refusedWith(say(shown, "hello"))).to.match(REFUSED);
-    expect(await refusedWith(dial(server, stranger.clientOptions()))).to.be.a("string");
+    expect(await refusedWith(dial(server, stranger.clientOptions(SCOPE)))).to.be.a("string");
   });
 
   it("refuses a revoked device from the next list on, also with an earlier session", async () => {
@@ -184,12 +192,12 @@ describe("mutual TLS of devices", () => {
     const tls = await open(await certified(), { clock });
     const server = await serve(tls);
     keepFresh(tls, server);
-    const client = await open(await certified({ base: 512 }));
-    const before = await dial(server, client.clientOptions());
+    const client = { ...(await plainOptions(await certified({ base: 512 }))), checkServerIdentity: () => undefined };
+    const before = await dial(server, client);
     let session: Buffer | undefined;
     before.on("session", (ticket: Buffer) => (session = ticket));
     expect(await say(before, "hello")).to.equal("513: hello");
-    const same = await dial(server, { ...client.clientOptions(), session });
+    const same = await dial(server, { ...client, session });
     expect(await say(same, "hello")).to.equal("513: hello");
     // Its certificate may have expired since then, which only a complete handshake detects.
     expect(same.isSessionReused()).to.equal(false);
@@ -197,15 +205,15 @@ describe("mutual TLS of devices", () => {
     mesh.revoked.add(513);
     mesh.headNumber += 1;
     await clock.step();
-    const after = await dial(server, client.clientOptions());
+    const after = await dial(server, client);
     expect(await refusedWith(say(after, "hello"))).to.match(REFUSED);
-    const resumed = await dial(server, { ...client.clientOptions(), session });
+    const resumed = await dial(server, { ...client, session });
     expect(await refusedWith(say(resumed, "hello"))).to.match(REFUSED);
   });
 
   it("verifies the server for each scope and list, also with an agent that keeps connections and sessions", async () => {
     // Like other software, this server resumes sessions.
-    const options = { ...(await open(await certified())).serverOptions(), secureOptions: 0 };
+    const options = { ...(await plainOptions(await certified())), secureOptions: 0 };
     const server = createHttpsServer(options, (_, response) => response.end("answer"));
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
@@ -236,11 +244,11 @@ describe("mutual TLS of devices", () => {
   it("refuses a revoked server at clients with the next list", async () => {
     const server = await serve(await open(await certified()));
     const client = await open(await certified({ base: 512 }));
-    await dial(server, client.clientOptions());
+    await dial(server, client.clientOptions(SCOPE));
     mesh.revoked.add(257);
     mesh.headNumber += 1;
     expect(await client.refresh()).to.equal(true);
-    expect(await refusedWith(dial(server, client.clientOptions()))).to.equal("CERT_REVOKED");
+    expect(await refusedWith(dial(server, client.clientOptions(SCOPE)))).to.equal("CERT_REVOKED");
   });
 
   it("uses a renewed certificate with a new key without a restart, and keeps open connections", async () => {
@@ -250,14 +258,14 @@ describe("mutual TLS of devices", () => {
     const server = await serve(tls);
     keepFresh(tls, server);
     const client = await open(await certified({ base: 512 }));
-    const before = await dial(server, client.clientOptions());
+    const before = await dial(server, client.clientOptions(SCOPE));
     const serialOf = (socket: TLSSocket): string => socket.getPeerCertificate().serialNumber;
     await clock.step();
-    expect(serialOf(await dial(server, client.clientOptions()))).to.equal(serialOf(before));
+    expect(serialOf(await dial(server, client.clientOptions(SCOPE)))).to.equal(serialOf(before));
 
     await device.agent.renew({ newKey: KEY_TYPE.p256 });
     await clock.step();
-    const after = await dial(server, client.clientOptions());
+    const after = await dial(server, client.clientOptions(SCOPE));
     expect(serialOf(after)).to.not.equal(serialOf(before));
     expect(peerDevice(after).key.type).to.equal(KEY_TYPE.p256);
     expect(await say(before, "still here")).to.equal("513: still here");
@@ -269,7 +277,7 @@ describe("mutual TLS of devices", () => {
     await device.agent.renew({ newKey: KEY_TYPE.p256 });
     await device.store.saveCertificate(stored as Uint8Array);
     const server = await serve(await open(device));
-    expect(peerDevice(await dial(server, (await open(device)).clientOptions())).key.type).to.equal(KEY_TYPE.p256);
+    expect(peerDevice(await dial(server, (await open(device)).clientOptions(SCOPE))).key.type).to.equal(KEY_TYPE.p256);
   });
 
   it("continues with the stored files while no validator responds, and reports the reason", async () => {
@@ -283,7 +291,7 @@ describe("mutual TLS of devices", () => {
     await clock.step();
     expect(errors).to.have.length(1);
     expect(errors[0]).to.have.property("code", "too-few-validators");
-    expect(await say(await dial(server, client.clientOptions()), "hello")).to.equal("513: hello");
+    expect(await say(await dial(server, client.clientOptions(SCOPE)), "hello")).to.equal("513: hello");
   });
 
   describe("on open connections", () => {
@@ -305,7 +313,7 @@ describe("mutual TLS of devices", () => {
       if (role === "server") keepFresh(serving, server);
       else keepFresh(client);
       const { port } = server.address() as AddressInfo;
-      const socket = connect({ ...client.clientOptions(), host: "127.0.0.1", port });
+      const socket = connect({ ...client.clientOptions(SCOPE), host: "127.0.0.1", port });
       if (role === "client") client.watch(socket);
       cleanUp.push(() => socket.destroy());
       const closed = new Promise((resolve) => socket.on("error", () => undefined).once("close", resolve));
@@ -397,15 +405,15 @@ describe("mutual TLS of devices", () => {
     });
 
     it("ends the response of a revoked HTTPS server, and a connection that is watched only afterwards", async () => {
-      const options = (await open(await certified())).serverOptions();
+      const options = await plainOptions(await certified());
       const server = createHttpsServer(options, (_, response) => response.write("first part"));
       server.listen(0, "127.0.0.1");
       await once(server, "listening");
       cleanUp.push(() => server.close());
       const client = await open(await certified({ base: 512 }));
-      const late = await dial(server, client.clientOptions());
+      const late = await dial(server, client.clientOptions(SCOPE));
       const { port } = server.address() as AddressInfo;
-      const sent = request({ ...client.clientOptions(), agent: false, host: "127.0.0.1", port }).end();
+      const sent = request({ ...client.clientOptions(SCOPE), agent: false, host: "127.0.0.1", port }).end();
       sent.on("socket", (socket) => client.watch(socket as TLSSocket));
       const [response] = (await once(sent, "response")) as [IncomingMessage];
       const ended = refusedWith(once(response.resume(), "end"));
@@ -421,15 +429,12 @@ describe("mutual TLS of devices", () => {
   });
 
   it("does not identify a peer without a certificate", async () => {
-    const server = createServer(
-      { ...(await open(await certified())).serverOptions(), requestCert: false },
-      ignoreErrors,
-    );
+    const server = createServer({ ...(await plainOptions(await certified())), requestCert: false }, ignoreErrors);
     const asked = once(server, "secureConnection") as Promise<[TLSSocket]>;
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
     cleanUp.push(() => server.close());
-    await dial(server, (await open(await certified({ base: 512 }))).clientOptions());
+    await dial(server, (await open(await certified({ base: 512 }))).clientOptions(SCOPE));
     const [socket] = await asked;
     expect(() => peerDevice(socket))
       .to.throw("the peer presented no certificate")
@@ -437,14 +442,14 @@ describe("mutual TLS of devices", () => {
   });
 
   it("does not identify a peer whose certificate TLS has not verified", async () => {
-    const options = (await open(await certified())).serverOptions();
+    const options = await plainOptions(await certified());
     // The server trusts no authority of the mesh, so the client's certificate is as good as a forged one.
     const server = createServer({ ...options, ca: [], crl: undefined, rejectUnauthorized: false }, ignoreErrors);
     const asked = once(server, "secureConnection") as Promise<[TLSSocket]>;
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
     cleanUp.push(() => server.close());
-    await dial(server, (await open(await certified({ base: 512 }))).clientOptions());
+    await dial(server, (await open(await certified({ base: 512 }))).clientOptions(SCOPE));
     const [socket] = await asked;
     expect(() => peerDevice(socket))
       .to.throw("TLS has not verified the peer's certificate")

@@ -21,9 +21,11 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { LARGEST, NARROW } from "../../ca/core/x509/made-profiles.js";
 import { codeOfCall } from "../../errors.js";
 import { type TestDevice, makeDevice, openTestDevice } from "../device-fixture.js";
+import { plainOptions } from "../plain-tls.js";
 import { type TlsMesh, startTlsMesh } from "../tls-mesh.js";
 import { TwinMesh } from "../twin-mesh.js";
 
+const SCOPE = "geo:u33";
 const REFUSED = "INVALID_PURPOSE";
 const SPACES = ["URI=urn:example:*", ...["nonRepudiation", ...LARGEST.extendedKeyUsages].map((one) => `usage=${one}`)];
 
@@ -100,8 +102,8 @@ describe("the usages of a device's certificate", () => {
   /** Returns the outcomes of the peer's three kinds of client. */
   async function asServer(own: DeviceTls, options: Awaited<ReturnType<typeof shown>>): Promise<string[]> {
     const address = await listen(createServer(options));
-    const plain = [own.clientOptions(), own.reconnectOptions()].map((one) => connect({ ...address, ...one }));
-    return [...new Set(await Promise.all([own.connect(address), ...plain].map(received)))];
+    const plain = [own.clientOptions(SCOPE), own.reconnectOptions(SCOPE)].map((one) => connect({ ...address, ...one }));
+    return [...new Set(await Promise.all([own.connect(address, SCOPE), ...plain].map(received)))];
   }
 
   for (const [name, profile] of Object.entries(NARROW)) {
@@ -110,7 +112,7 @@ describe("the usages of a device's certificate", () => {
       const expected = (role: string): string => (role === name ? "served" : REFUSED);
       for (const issuer of ["ed25519", "p256"] as const) {
         const [own, options] = [await DeviceTls.open({ ...peer, issuer }), await shown(issuer)];
-        for (const server of [own.protect(createServer()), createServer(own.serverOptions())]) {
+        for (const server of [own.protect(createServer()), createServer(await plainOptions(peer, issuer))]) {
           const { code } = await verdict(server, { ...options, ...(await listen(server)) });
           expect(code, issuer).to.equal(expected("client"));
         }
@@ -122,7 +124,7 @@ describe("the usages of a device's certificate", () => {
   it("also hold for a client that resumes the session of a lenient server with the same cache", async () => {
     await renewUnder(PROFILES.server);
     const own = await DeviceTls.open({ ...peer, minVersion: "TLSv1.2" });
-    const lenient = createServer({ ...own.serverOptions(), rejectUnauthorized: false });
+    const lenient = createServer({ ...(await plainOptions(peer)), rejectUnauthorized: false });
     const strict = own.protect(createServer());
     const sessions = new Map<string, Buffer>();
     lenient.on("newSession", (id: Buffer, data: Buffer, done: () => void) => (sessions.set(id.join(), data), done()));
@@ -148,8 +150,8 @@ describe("the usages of a device's certificate", () => {
   it("make DeviceTls refuse a role that its own certificate lacks, and warn when a renewal removes one", async () => {
     const warnings: string[] = [];
     const own = await DeviceTls.open({ ...subject, issuer: "p256", onWarning: ({ code }) => warnings.push(code) });
-    const serving = [() => own.serverOptions(), () => own.protect(createServer())];
-    const calling = [() => own.clientOptions(), () => own.reconnectOptions()];
+    const serving = [() => own.protect(createServer())];
+    const calling = [() => own.clientOptions(SCOPE), () => own.reconnectOptions(SCOPE)];
     for (const take of [...serving, ...calling]) take();
 
     await renewUnder(PROFILES.client);
@@ -163,7 +165,8 @@ describe("the usages of a device's certificate", () => {
     await renewUnder(PROFILES.server);
     await own.refresh();
     const address = await listen(own.protect(createServer()));
-    for (const take of [...calling, () => own.connect(address)]) expect(codeOfCall(take)).to.equal("not-a-client");
+    for (const take of [...calling, () => own.connect(address, SCOPE)])
+      expect(codeOfCall(take)).to.equal("not-a-client");
     expect(warnings).to.deep.equal(["not-a-server", "not-a-client"]);
   });
 
