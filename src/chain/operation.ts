@@ -158,7 +158,12 @@ export async function approveChange(
  * Approves that `node` replaces the voting node of the operator `name`.
  * @throws SwarmkeepError `bad-replacement`, `outdated-nodes`, `bad-chain-data`
  */
-export async function approveReplacement(folder: NodeFolder, name: string, node: ChainNode): Promise<Progress> {
+export async function approveReplacement(
+  folder: NodeFolder,
+  name: string,
+  node: ChainNode,
+  confirm?: Confirm,
+): Promise<Progress> {
   const { roster: from } = await chainOf(folder);
   const seat = from.nodes.findIndex((one) => one.name === name);
   if (seat < 0) {
@@ -167,7 +172,7 @@ export async function approveReplacement(folder: NodeFolder, name: string, node:
   }
   const isReader = from.readers?.some((reader) => isSameNode(reader, node)) === true;
   const next = isReader ? requestedRoster(from, { remove: [name], add: [node] }) : undefined;
-  return approve(folder, from, next === undefined ? { seat, node } : { next }, badReplacement);
+  return approve(folder, from, next === undefined ? { seat, node } : { next }, badReplacement, confirm);
 }
 
 async function approve(

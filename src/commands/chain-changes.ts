@@ -12,13 +12,9 @@ import { type ChainNode, NODE, readChainData } from "../chain/roster.js";
 import { FORK_NAMES } from "../chain/rules.js";
 import { parseAddress } from "../ledger/address.js";
 import { type CommandContext, action, parseAmount, readInput } from "../terminal/command.js";
-import { confirmPermanent, strictTerminal } from "./shared/terminal.js";
+import { type Consent, YES, confirmPermanent } from "./shared/terminal.js";
 
-interface Options {
-  readonly yes?: boolean;
-}
-
-interface AddOptions extends Options {
+interface AddOptions extends Consent {
   readonly member: string;
   readonly reader?: boolean;
   readonly asRegistrar?: boolean;
@@ -26,7 +22,6 @@ interface AddOptions extends Options {
 
 const REGISTRAR = v.object({ account: v.string(), node: NODE });
 const MEMBER_BYTES = 65_536;
-const YES = "approve without asking; required without a terminal";
 
 export function registerChanges(group: Command): void {
   group
@@ -42,19 +37,20 @@ export function registerChanges(group: Command): void {
         "the file is from `mesh invite --registrar`: its node only reads, and its account gets a registrar's coin",
       ).conflicts("reader"),
     )
-    .option("--yes", YES)
+    .option(...YES)
     .action(action<AddOptions>(async (context, options) => approve(context, options, await addition(options))));
   group
     .command("remove")
     .description("approve that another operator's node or reader leaves without a successor")
     .argument("<operator>", "name of the operator whose node leaves")
-    .option("--yes", YES)
-    .action(action<Options>((context, options, name) => approve(context, options, { remove: [name] })));
+    .option(...YES)
+    .action(action<Consent>((context, options, name) => approve(context, options, { remove: [name] })));
   group
     .command("replace")
     .description("approve the replacement of another operator's node; it takes effect when a quorum has approved it")
     .argument("<operator>", "name of the operator whose node leaves")
     .requiredOption("--member <file>", "member.json with the node that takes its place")
+    .option(...YES)
     .action(action(replace));
   group
     .command("mint")
@@ -62,9 +58,9 @@ export function registerChanges(group: Command): void {
     .argument("<address>", "the account that receives it")
     .argument("<amount>", "such as 500ETH; at most 1000000ETH")
     .option("--again", "create it although the last change has created the same")
-    .option("--yes", YES)
+    .option(...YES)
     .action(
-      action<Options & { readonly again?: boolean }>((context, options, address, amount) => {
+      action<Consent & { readonly again?: boolean }>((context, options, address, amount) => {
         const credit = { account: parseAddress(address, "the account"), wei: parseAmount(amount, "the amount") };
         return approve(context, options, { coin: [credit], again: options.again });
       }),
@@ -74,9 +70,9 @@ export function registerChanges(group: Command): void {
     .description("approve the time from which the ledger follows the rules of a later fork of Ethereum")
     .argument("<name>", FORK_NAMES.join(" or "))
     .argument("<time>", "in UTC, such as 2031-05-31T12:00:00Z, or `never` to cancel it")
-    .option("--yes", YES)
+    .option(...YES)
     .action(
-      action<Options>((context, options, name, time) =>
+      action<Consent>((context, options, name, time) =>
         approve(context, options, { forks: { [name]: parseForkTime(time) } }),
       ),
     );
@@ -89,12 +85,9 @@ async function addition({ member, reader, asRegistrar }: AddOptions): Promise<Ch
   return { registrar: { account: parseAddress(account, "the account"), node } };
 }
 
-async function approve(context: CommandContext, { yes = false }: Options, request: ChangeRequest): Promise<void> {
+async function approve(context: CommandContext, consent: Consent, request: ChangeRequest): Promise<void> {
   const folder = await openNodeFolder(context.dataFolder("validator"));
-  const confirm = async (change: readonly string[]): Promise<void> => {
-    if (!yes) await confirmPermanent(false, () => change, strictTerminal("nothing was approved", "change"));
-  };
-  const progress = await approveChange(folder, request, confirm);
+  const progress = await approveChange(folder, request, (change) => confirmPermanent(context, consent, () => change));
   if (progress === undefined) {
     const hint = request.coin === undefined ? "" : "; --again creates the same coin once more";
     return context.print({ inForce: true }, `in force     the ledger has this change already${hint}`);
@@ -107,9 +100,18 @@ async function approve(context: CommandContext, { yes = false }: Options, reques
   context.print({ inForce: false, ...progress }, lines.join("\n"));
 }
 
-async function replace(context: CommandContext, { member }: { readonly member: string }, name: string): Promise<void> {
+async function replace(
+  context: CommandContext,
+  { member, yes }: Consent & { readonly member: string },
+  name: string,
+): Promise<void> {
   const node = await nodeIn(member);
-  const progress = await approveReplacement(await openNodeFolder(context.dataFolder("validator")), name, node);
+  const progress = await approveReplacement(
+    await openNodeFolder(context.dataFolder("validator")),
+    name,
+    node,
+    (change) => confirmPermanent(context, { yes }, () => change),
+  );
   const first = `approved     ${node.endpoint} of ${quotedText(node.name)} replaces the node of ${quotedText(name)}`;
   context.print(progress, [first, ...linesOf(progress)].join("\n"));
 }

@@ -8,14 +8,12 @@ import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { CHAIN_FILE, writeChainFile } from "../../src/chain/chain-file.js";
 import { localNode, reviewNodeChange } from "../../src/chain/member-change.js";
 import { readOwnApproval } from "../../src/chain/node-folder.js";
-import { serveLink } from "../../src/chain/node/link.js";
-import { ABILITIES } from "../../src/chain/node/readiness.js";
-import { type Roster, nextRoster, rosterDigest } from "../../src/chain/roster.js";
+import { type Roster, nextRoster } from "../../src/chain/roster.js";
 import { ADMISSION } from "../../src/operator/proposals/kinds/admission.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { codeOf } from "../errors.js";
-import { type Consortium, type Site, consortium } from "./sites.js";
+import { type Consortium, type Site, answerAsNode, consortium } from "./sites.js";
 
 const ACCOUNT = "0x70997970C51812dc3A010C7d01b50e0d17dc79C8";
 const COIN = 1_010n * 10n ** 18n;
@@ -32,22 +30,8 @@ describe("the node in an admission or a removal", () => {
   const know = (roster: Roster) => writeChainFile(own.folder.file(CHAIN_FILE), { ...world.chain, roster });
   const local = () => localNode(own.data, BigInt(world.chain.roster.chainId));
 
-  /** Answers on the link port as the running node would. */
   async function startNode(): Promise<void> {
-    const { roster } = world.chain;
-    const status = { height: 9, base: 1, time: Math.floor(Date.now() / 1_000), isCatchingUp: false, votesFrom: 1 };
-    link = await serveLink(own.folder, {
-      roster: () => roster,
-      report: async () => ({
-        ...status,
-        roster: rosterDigest(roster),
-        abilities: ABILITIES,
-        approval: (await readOwnApproval(own.folder))?.approvals[0],
-      }),
-      askComet: () => Promise.reject(new Error("no engine")),
-      silences: async () => new Map(),
-      onConsent: () => undefined,
-    });
+    link = await answerAsNode(own, world.chain.roster);
   }
 
   async function approvedRoster(): Promise<Roster | undefined> {

@@ -8,8 +8,17 @@ import { freePorts } from "../../src/base/net/free-ports.js";
 import { httpRequest } from "../../src/base/net/http-request.js";
 import type { ChainFile } from "../../src/chain/chain-file.js";
 import { foundChain } from "../../src/chain/founding.js";
-import { type NodeFolder, initialiseNode } from "../../src/chain/node-folder.js";
-import { type ChainNode, type Change, type Roster, type Step, signApproval } from "../../src/chain/roster.js";
+import { type NodeFolder, initialiseNode, readOwnApproval } from "../../src/chain/node-folder.js";
+import { serveLink } from "../../src/chain/node/link.js";
+import { ABILITIES } from "../../src/chain/node/readiness.js";
+import {
+  type ChainNode,
+  type Change,
+  type Roster,
+  type Step,
+  rosterDigest,
+  signApproval,
+} from "../../src/chain/roster.js";
 import { CHAIN_PARAMETERS } from "../../src/committee/client/chains.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 
@@ -53,10 +62,28 @@ export async function rpc({ folder }: Site, method: string, ...params: unknown[]
   return JSON.parse(body.toString()).result;
 }
 
-export async function consortium(): Promise<Consortium> {
+/** Answers on a site's link port as its running node would. */
+export function answerAsNode({ folder }: Site, roster: Roster): ReturnType<typeof serveLink> {
+  const status = { height: 9, base: 1, time: Math.floor(Date.now() / 1_000), isCatchingUp: false, votesFrom: 1 };
+  return serveLink(folder, {
+    roster: () => roster,
+    report: async () => ({
+      ...status,
+      roster: rosterDigest(roster),
+      abilities: ABILITIES,
+      approval: (await readOwnApproval(folder))?.approvals[0],
+    }),
+    askComet: () => Promise.reject(new Error("no engine")),
+    silences: async () => new Map(),
+    onConsent: () => undefined,
+  });
+}
+
+/** @param founders how many of the sites vote from the start */
+export async function consortium(founders = 4): Promise<Consortium> {
   const sites = [await site("a"), await site("b"), await site("c"), await site("d"), await site("e")] as const;
   const path = join(await scratchFolder(), "chain.json");
-  const nodes = sites.slice(0, 4).map(({ node }) => node);
+  const nodes = sites.slice(0, founders).map(({ node }) => node);
   const plan = {
     founder: FOUNDER.address,
     nodes,

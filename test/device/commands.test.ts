@@ -360,7 +360,7 @@ describe("commands of a device", function () {
     await succeed(["device", "enroll"]);
     expect(await succeed(["drl", "show"])).to.contain("number");
     expect(await succeed(["drl", "proof", "--alg", "ed25519"])).to.match(/revoked +false/);
-    await succeed(["device", "revoke", "--reason", "keyCompromise"]);
+    await succeed(["device", "revoke", "--reason", "keyCompromise", "--yes"]);
     tls.mesh.headNumber += 1;
     expect(await succeed(["drl", "proof"])).to.match(/revoked +true/);
     await fail(["device", "prove", CHALLENGE], 4, "revoked");

@@ -334,7 +334,7 @@ describe("the commands for messages", () => {
       EXIT.usage,
       "bad-choice",
     ]);
-    expect((await onDevice("device", "revoke", "--reason", "key-compromise")).stderr).to.equal("");
+    expect((await onDevice("device", "revoke", "--reason", "key-compromise", "--yes")).stderr).to.equal("");
     const asking = onBackend("digits", "--validator", tls.mesh.validator(2).endpoint);
     expect(await refusal(asking)).to.deep.equal([EXIT.refused, "revoked"]);
 

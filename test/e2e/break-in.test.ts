@@ -22,6 +22,7 @@ import { withTool } from "../tools.js";
 import { type StolenValidator, stealValidator } from "./stolen-validator.js";
 import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";
+import { withConsent } from "../cli/permanent-commands.js";
 
 /** The data folder of `up`. */
 let folder: string;
@@ -101,7 +102,7 @@ function commonCases(refusal: string): void {
   it("shows the root key's request for a recovery without any setting", async () => {
     const warning = /the root key has requested a new committee/i;
     expect(await type("swarmkeep mesh status")).not.to.match(warning);
-    await type(`swarmkeep mesh recover --member ${folder}/validators/*/member.json`);
+    await type(`swarmkeep mesh recover --yes --member ${folder}/validators/*/member.json`);
     await untilShown(() => type("swarmkeep mesh status"), warning);
     expect(await type("swarmkeep doctor --role founder")).to.match(/^WARNING +recovery/m);
     await untilShown(async () => (await sidePages("/health")).join(""), /("recovery": ?\{[^]*){4}/);
@@ -163,7 +164,7 @@ function onStoredMesh(): void {
     thief = await stealValidator(folder);
     unprotected = await takeOver("meter/tls");
     advised = await advice();
-    for (const line of advised) await type(line);
+    for (const line of advised) await type(`swarmkeep ${withConsent(line.split(" ").slice(1)).join(" ")}`);
   });
   after(() => terminal?.stopJobs().finally(() => terminal.close()));
 

@@ -10,6 +10,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 import { MAIN } from "../cli/command-line.js";
+import { withConsent } from "../cli/permanent-commands.js";
 import type { Host } from "./network/host.js";
 import { PASSPHRASE } from "./waiting.js";
 
@@ -72,9 +73,11 @@ export interface Command {
 export const OWN_CONTEXTS = { SWARMKEEP_CONTEXTS: join(tmpdir(), `swarmkeep-contexts-${randomUUID()}`) };
 process.once("exit", () => rmSync(OWN_CONTEXTS.SWARMKEEP_CONTEXTS, { recursive: true, force: true }));
 
-/** Starts the command `swarmkeep` like a user, by default on this host. */
+/** Starts the command `swarmkeep` like a user who confirms permanent changes, by default on this host. */
 export function command(args: readonly string[], environment: Record<string, string> = {}, host?: Host): Command {
-  const [file = "", ...words] = [...(host?.enter ?? []), ...programFor(environment), ...args];
+  // Released programs make these changes without a terminal, and some lack the option.
+  const given = environment["TEST_PROGRAM"] === undefined ? withConsent(args) : args;
+  const [file = "", ...words] = [...(host?.enter ?? []), ...programFor(environment), ...given];
   const child = spawn(file, words, {
     env: { ...process.env, ...OWN_CONTEXTS, SWARMKEEP_PASSPHRASE: PASSPHRASE, ...environment },
     stdio: ["ignore", "pipe", "pipe"],

@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 
 import { KeyedQueues } from "../../src/base/runtime/work-queue.js";
 import { run } from "../../src/cli/program.js";
+import { withConsent } from "../cli/permanent-commands.js";
 
 const printing = new AsyncLocalStorage<{ stdout: string; stderr: string }>();
 for (const name of ["stdout", "stderr"] as const) {
@@ -19,14 +20,20 @@ for (const name of ["stdout", "stderr"] as const) {
 const folders = new KeyedQueues();
 
 /**
- * Runs a command with `--json`, and returns its last result.
+ * Runs a command with `--json` and the consent to a permanent change, and returns its last result.
  * @param words are split at spaces, unlike `more`
  * @throws Error with the words and all that the command has printed
  */
 export function swarmkeep<T = unknown>(folder: string, words: string, ...more: string[]): Promise<T> {
   return folders.run(folder, async () => {
     const printed = { stdout: "", stderr: "" };
-    const line = [process.execPath, "swarmkeep", "--json", `--data=${folder}`, ...words.split(" "), ...more];
+    const line = [
+      process.execPath,
+      "swarmkeep",
+      "--json",
+      `--data=${folder}`,
+      ...withConsent([...words.split(" "), ...more]),
+    ];
     if ((await printing.run(printed, () => run(line))) !== 0)
       throw new Error(`${words}: ${printed.stderr}${printed.stdout}`.trim());
     return JSON.parse(printed.stdout.split(/^(?=\{)/m).at(-1) || "null") as T;

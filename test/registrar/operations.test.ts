@@ -310,16 +310,22 @@ describe("a registrar's operations", () => {
       released: [],
       already: [770],
     });
-    expect(JSON.parse(await said("revoke --device A-4 A-4 --json"))).to.deep.equal({ revoked: [], already: [516] });
+    expect(JSON.parse(await said("revoke --device A-4 A-4 --json --yes"))).to.deep.equal({
+      revoked: [],
+      already: [516],
+    });
   });
 
   it("sends the other commands of a registrar only if they change something", async () => {
     const offer = `shards offer --device index:2 --pin ${"ab".repeat(32)} --endpoint 127.0.0.1:1`;
     await world.generate({ fleetId: 1, oneTimeKeys: 1, replicas: 2 });
     for (const [words, unchanged] of [
-      [`fleet hand-over --fleet 1 --registrar ${world.mesh.stranger.address}`, "unchanged    fleet 1: already offered"],
+      [
+        `fleet hand-over --fleet 1 --registrar ${world.mesh.stranger.address} --yes`,
+        "unchanged    fleet 1: already offered",
+      ],
       ["fleet hand-over --fleet 1 --none", "unchanged    fleet 1: not offered"],
-      ["shards invalidate --fleet 1 --version 1", "was already invalidated"],
+      ["shards invalidate --fleet 1 --version 1 --yes", "was already invalidated"],
       [offer, "unchanged: device 2 will keep"],
       ["shards withdraw --device index:2", "unchanged: device 2 is not a holder"],
     ] as const) {

@@ -3,7 +3,7 @@
  */
 import { refused } from "../../base/statements/errors.js";
 import { readInput } from "../../terminal/command.js";
-import { ownTerminal } from "../shared/terminal.js";
+import { agrees, ownTerminal } from "../shared/terminal.js";
 import { nowSeconds } from "../shared/trust.js";
 import { readVendorFiles } from "../../attestation/client/vendor-folder.js";
 import { claimsOfLog } from "../../attestation/evidence/boot/claims.js";
@@ -80,7 +80,7 @@ export async function expectConsent(
   before: AttestationPolicy | undefined,
   after: AttestationPolicy,
   { acceptDebug, acceptOutdated }: Consent,
-  { ask } = ownTerminal(),
+  terminal = ownTerminal(),
 ): Promise<void> {
   const pairs = after.kinds.map((one) => [before?.kinds.find(({ kind }) => kind === one.kind), one] as const);
   if (!acceptDebug && pairs.some(([had, has]) => has.acceptsDebug && !had?.acceptsDebug)) {
@@ -93,7 +93,7 @@ export async function expectConsent(
   const accepted = pairs.flatMap(([had, has]) => concessions(had, has));
   if (accepted.length === 0 || acceptOutdated) return;
   const problem = `this machine is outdated: the policy would accept every machine with ${accepted.join(", ")}`;
-  if (/^y(es)?$/i.test((await ask?.(`${problem}. Accept that? [y/N] `))?.trim() ?? "")) return;
+  if (await agrees(terminal, `${problem}. Accept that?`)) return;
   const advice = "Update the machine and collect its evidence again, or accept this with --accept-outdated.";
   throw refused("platform-outdated", problem, advice, { accepted });
 }

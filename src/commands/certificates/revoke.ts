@@ -10,14 +10,13 @@ import { REVOCATION_REASON_NAMES, revocationReason } from "../../base/statements
 import { type CommandContext, action } from "../../terminal/command.js";
 import { progressOf } from "../../terminal/progress.js";
 import { withSession } from "../shared/sessions.js";
-import { YES } from "../shared/terminal.js";
+import { type Consent, YES } from "../shared/terminal.js";
 import { type FoundDevice, deviceInWords } from "../../fleet/answers/device-finder.js";
 import { DEVICE, confirmDevices, labelsOf, namedDevices } from "../fleet/named-devices.js";
 import { warnIfUnlisted } from "./unlisted-change.js";
 
-interface RevokeOptions {
+interface RevokeOptions extends Consent {
   readonly device: readonly string[];
-  readonly yes?: boolean;
   readonly reason: string;
   readonly hold?: boolean;
   readonly release?: boolean;
@@ -30,7 +29,7 @@ export function register(group: Command): void {
     .option("--reason <reason>", REVOCATION_REASON_NAMES.join(", "), "unspecified")
     .option("--hold", "suspend the devices until they are released")
     .option("--release", "end a hold")
-    .option("--yes", YES)
+    .option(...YES)
     .action(action(change));
 }
 
@@ -50,7 +49,7 @@ async function change(context: CommandContext, options: RevokeOptions): Promise<
       const result = await release(session, request, runPart);
       printHolds(context, devices, result, { released: result.released }, result.heldForAttestation);
     } else {
-      await confirmDevices(context, "revoke permanently", devices, options.yes === true);
+      await confirmDevices(context, "revoke permanently", devices, options);
       printRevocation(context, devices, await revoke(session, { ...request, reason }, runPart));
     }
     await warnIfUnlisted(context, session);

@@ -18,8 +18,9 @@ import { changing } from "./access.js";
 import { requirementNote, warnOfIdleAttested } from "./attested-options.js";
 import { printKey, recoveryNote } from "./describe.js";
 import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
-interface ImportOptions extends NewKeyOptions {
+interface ImportOptions extends NewKeyOptions, Consent {
   readonly keyPassphraseFile?: string;
   readonly deleteSource?: boolean;
   readonly kind?: string;
@@ -50,7 +51,8 @@ export function registerImport(group: Command): void {
       .option(
         "--give-up <use>",
         "delete the file of an Ed25519 key although no key replaces its `decryption` or `signing`",
-      ),
+      )
+      .option(...YES),
   ).action(
     action<ImportOptions>(async (context, options, name = "", file = "") => {
       checkedName(name);
@@ -65,6 +67,11 @@ export function registerImport(group: Command): void {
       );
       try {
         const used = secretAs(secret, kind);
+        if (isDeleted) {
+          await confirmPermanent(context, options, () => [
+            `about to overwrite and delete ${file} after the import: custodians never give the whole key back`,
+          ]);
+        }
         await changing(context, async (access) => {
           const record = await withCustodians(access, name, { ...settings, kind: used.kind }, (key) =>
             importKey(access, name, key, used),

@@ -23,6 +23,7 @@ import {
   parseThreshold,
   withRules,
 } from "./options.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
 interface RotateOptions extends PolicyOptions, MandateOptions, RecoveryOptions {
   readonly without?: readonly string[];
@@ -101,9 +102,20 @@ export function registerRotate(group: Command): void {
     .description("have custodians delete a key after approvals and the delay; during the delay it does nothing")
     .argument("<name>")
     .option("--cancel", "keep the key")
+    .option(...YES)
     .option(...RECOVERY)
     .action(
-      action<RecoveryOptions & { readonly cancel?: boolean }>(async (context, options, name = "") => {
+      action<RecoveryOptions & Consent & { readonly cancel?: boolean }>(async (context, options, name = "") => {
+        if (options.cancel !== true) {
+          await confirmPermanent(
+            context,
+            options,
+            () => [
+              `about to delete the key ${name}: unless that is cancelled within its delay, nobody can sign or decrypt with it again`,
+            ],
+            { question: "Delete it?" },
+          );
+        }
         await deciding(context, name, options, async (key) => {
           const deletion = await key.delete(options.cancel === true);
           const { fields, text } = coverage(key);

@@ -27,7 +27,7 @@ import {
   warningsOf,
 } from "../../terminal/command.js";
 import { collectValidator, parseReason } from "../shared/options.js";
-import { YES, confirmPermanent } from "../shared/terminal.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 import { commandTrust, fingerprintOption, parseFingerprint, readObject } from "../shared/trust.js";
 import { onceRegistered, onceReleased, registerCertificateCommands, report } from "./certificates.js";
 import { interruptible, withDevice } from "./with-device.js";
@@ -147,13 +147,13 @@ export function register(group: Command): void {
   withDiscoverOption(group.command("revoke"))
     .description("revoke this device permanently")
     .requiredOption("--reason <reason>", "keyCompromise, cessationOfOperation, superseded, unspecified, ...")
-    .option("--yes", YES)
+    .option(...YES)
     .action(
-      action<DiscoverOptions & { reason: string; yes?: boolean }>(async (context, { reason, yes, ...options }) => {
+      action<DiscoverOptions & Consent & { reason: string }>(async (context, { reason, yes, ...options }) => {
         const code = parseReason(reason);
         await withDevice(context, discoveryOf(options), async ({ agent }) => {
           const { index } = agent.provisioning;
-          await confirmPermanent(yes === true, () => [
+          await confirmPermanent(context, { yes }, () => [
             `about to revoke device ${index} permanently: it has to be registered again, with a new index`,
           ]);
           await agent.revoke(code);

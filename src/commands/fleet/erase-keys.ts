@@ -8,11 +8,9 @@ import { batchPath } from "../../registrar/batches.js";
 import { type ErasureChoice, type ErasurePlan, planErasure, servedDevices } from "../../registrar/key-erasure.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { withSession } from "../shared/sessions.js";
-import { YES, confirmPermanent, ownTerminal, strictTerminal } from "../shared/terminal.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
-interface EraseOptions extends ErasureChoice {
-  readonly yes?: boolean;
-}
+type EraseOptions = ErasureChoice & Consent;
 
 export function registerEraseKeys(group: Command): void {
   group
@@ -21,21 +19,20 @@ export function registerEraseKeys(group: Command): void {
     .option("--batch <name>", "only devices of this batch")
     .option("--include-unenrolled", "also of other devices, whose only copy this may be; needs no validator")
     .option("--include-pre-shared", "also pre-shared keys; later validators and CoAP gateways then get no channel keys")
-    .option("--yes", YES)
+    .option(...YES)
     .action(action(erase));
 }
 
 const keysIn = ({ length }: readonly unknown[]): string => `${length} ${length === 1 ? "key" : "keys"}`;
 
-function confirm({ erasable }: ErasurePlan, { includeUnenrolled, includePreShared, yes }: EraseOptions): Promise<void> {
-  const risks = [
+function describeErasure({ erasable }: ErasurePlan, { includeUnenrolled, includePreShared }: ErasureChoice): string[] {
+  return [
+    `This erases ${keysIn(erasable)} of devices.`,
     ...(includeUnenrolled ? ["A device whose delivery was not copied elsewhere can then never enrol."] : []),
     ...(includePreShared
       ? ["Devices with pre-shared keys then cannot enrol at later validators and CoAP gateways."]
       : []),
   ];
-  const terminal = risks.length > 0 ? strictTerminal("nothing was erased", "consequences") : ownTerminal();
-  return confirmPermanent(yes === true, () => [`This erases ${keysIn(erasable)} of devices.`, ...risks], terminal);
 }
 
 async function erase(context: CommandContext, options: EraseOptions): Promise<void> {
@@ -44,7 +41,7 @@ async function erase(context: CommandContext, options: EraseOptions): Promise<vo
     if (options.batch !== undefined) batchPath(session.registrar, options.batch);
     const readServed = () => withAnswers(session, {}, servedDevices);
     const plan = await planErasure(batchesFolder(session.registrar), options, readServed);
-    if (plan.erasable.length > 0) await confirm(plan, options);
+    if (plan.erasable.length > 0) await confirmPermanent(context, options, () => describeErasure(plan, options));
     // The folder turn is taken even without keys, since it erases those that an interrupted run has renamed.
     await session.inTurn(() => eraseKeys(plan.erasable));
     return plan;

@@ -12,6 +12,7 @@ import { withSharedRegistrar } from "../shared/sessions.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { grantInForce, grantsAndFleets, numbersOf, offerFleet, takeFleet } from "../../fleet/grants.js";
 import { nameSpaceOfScope, shownSpaces } from "../../ca/core/names/name-grants.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
 export function registerGrants(group: Command): void {
   group
@@ -24,6 +25,7 @@ export function registerGrants(group: Command): void {
     .requiredOption("--fleet <fleet...>", "names or numbers of the fleets")
     .option("--registrar <address>", "account of the other registrar")
     .option("--none", "withdraw the offer")
+    .option(...YES)
     .action(action(handOver));
   group
     .command("take")
@@ -67,7 +69,7 @@ async function list(context: CommandContext): Promise<void> {
   );
 }
 
-interface HandOverOptions {
+interface HandOverOptions extends Consent {
   readonly fleet: readonly string[];
   readonly registrar?: string;
   readonly none?: boolean;
@@ -86,13 +88,18 @@ async function handOver(context: CommandContext, options: HandOverOptions): Prom
   await withSharedRegistrar(context, (registrar) =>
     withLedger(registrar.mesh, (ledger) =>
       withSender(ledger.endpoint, registrar, async (sender) => {
+        const isWithdrawal = to === ZeroAddress;
+        if (!isWithdrawal) {
+          await confirmPermanent(context, options, () => [
+            `about to offer fleet ${fleets.join(", ")} to ${to}: once that account takes the offer, you lose all rights to the devices`,
+          ]);
+        }
         const [changed, already, transactions]: [number[], number[], string[]] = [[], [], []];
         for (const fleet of fleets) {
           const receipt = await offerFleet(ledger, sender, fleet, to);
           (receipt === undefined ? already : changed).push(Number(fleet));
           if (receipt !== undefined) transactions.push(receipt.transactionHash);
         }
-        const isWithdrawal = to === ZeroAddress;
         const [done, same] = isWithdrawal
           ? [`withdrawn    the offer of fleet ${changed.join(", ")}`, "not offered"]
           : [`offered      fleet ${changed.join(", ")} to ${to}`, `already offered to ${to}`];

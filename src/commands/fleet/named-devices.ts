@@ -2,8 +2,7 @@
 import { visibleText } from "../../base/statements/text.js";
 import type { CommandContext } from "../../terminal/command.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
-import { confirmPermanent, ownTerminal } from "../shared/terminal.js";
-import type { Terminal } from "../../operator/mesh/key-holders.js";
+import { type Consent, type Terminal, confirmPermanent, ownTerminal } from "../shared/terminal.js";
 import { type FoundDevice, deviceInWords } from "../../fleet/answers/device-finder.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { type DeviceSearch, findDevices } from "../../registrar/devices.js";
@@ -63,9 +62,8 @@ export function labelsOf(devices: readonly FoundDevice[]) {
 }
 
 /**
- * Lists the devices before a permanent change, and asks for confirmation at a terminal. Without a terminal, it lists
- * only devices that have a serial number, MAC address or name, so that the output stays the same for scripts written
- * for older versions.
+ * Confirms a permanent change of devices. With `--yes`, it lists them only if one has a serial number, MAC address or
+ * name, which the command line may have resolved to an unexpected index.
  * @param change completes "about to", such as `revoke permanently`
  * @throws SwarmkeepError `not-confirmed`
  */
@@ -73,7 +71,7 @@ export async function confirmDevices(
   { globals }: Pick<CommandContext, "globals">,
   change: string,
   devices: readonly FoundDevice[],
-  isAgreed: boolean,
+  consent: Consent,
   terminal: Terminal = ownTerminal(),
 ): Promise<void> {
   const lines = devices.slice(0, LISTED).map(({ index, device }) => {
@@ -82,8 +80,7 @@ export async function confirmDevices(
   });
   if (devices.length > LISTED) lines.push(`  and ${devices.length - LISTED} more`);
   lines.unshift(`about to ${change}:`);
-  const isScript = terminal.ask === undefined || (isAgreed && globals.json === true);
-  if (!isScript) return confirmPermanent(isAgreed, () => lines, terminal);
+  if (consent.yes !== true) return confirmPermanent({ globals }, consent, () => lines, { terminal });
   const { labels } = labelsOf(devices);
   if (labels === undefined) return;
   terminal.write(`${globals.json === true ? safeJson({ about: change, labels }) : lines.join("\n")}\n`);

@@ -19,18 +19,17 @@ import { conflict } from "../../registrar/requests.js";
 import type { RegistrarSession } from "../../registrar/session.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { withSession } from "../shared/sessions.js";
-import { YES } from "../shared/terminal.js";
+import { type Consent, YES } from "../shared/terminal.js";
 import { DEVICE, confirmDevices, warn } from "./named-devices.js";
 import { checkTokenFile } from "./token-file.js";
 import { updateTokenTable } from "./token-table.js";
 
-interface ReplaceOptions extends Pick<ReplaceRequest, "key" | "credential" | "reason"> {
+interface ReplaceOptions extends Consent, Pick<ReplaceRequest, "key" | "credential" | "reason"> {
   readonly spareSerial?: string;
   readonly spareMac?: string;
   readonly out?: string;
   readonly lifetime?: string;
   readonly devicePassphraseFile?: string;
-  readonly yes?: boolean;
 }
 
 export function registerReplace(group: Command): void {
@@ -57,7 +56,7 @@ export function registerReplace(group: Command): void {
     .option("--lifetime <time>", "validity of the credential; by default 24h for a code or token, and 365d for ACME")
     .option("--reason <reason>", REVOCATION_REASON_NAMES.join(", "), "superseded")
     .option("--device-passphrase-file <file>", "passphrase that seals the delivery")
-    .option("--yes", YES)
+    .option(...YES)
     .action(action(replaceDevice));
 }
 
@@ -96,7 +95,7 @@ async function replaceDevice(context: CommandContext, options: ReplaceOptions, d
       out === undefined ? undefined : await tokenWriter(context, session, predecessor.fleetId, name, out);
     const ending = [predecessor.device, hardware?.unused ?? []].flat();
     const named = ending.map((one) => ({ index: one.index, by: "index" as const, device: one }));
-    await confirmDevices(context, "revoke permanently and replace", named, options.yes === true);
+    await confirmDevices(context, "revoke permanently and replace", named, options);
     // By index, since the name may have passed to another device during the question.
     const { warnings, ...result } = await replace(session, { ...request, device: predecessor.device.index });
     for (const warning of [...padding, ...warnings]) warn(context, warning);

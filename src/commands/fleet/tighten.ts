@@ -8,7 +8,7 @@ import { tighten } from "../../registrar/operations/tighten.js";
 import type { RegistrarSession } from "../../registrar/session.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { FLEET, fleetNumber } from "../shared/fleet-option.js";
-import { YES, confirmPermanent } from "../shared/terminal.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 import { withSession } from "../shared/sessions.js";
 import { warn } from "./named-devices.js";
 
@@ -24,18 +24,15 @@ export function registerTighten(group: Command): void {
     .command("tighten")
     .description("permanently keep TLS handshakes from replacing agents' keys, and first-boot codes to their batches")
     .requiredOption("--fleet <fleet>", FLEET)
-    .option("--yes", YES)
+    .option(...YES)
     .action(action(tightenAndPrint));
 }
 
-async function tightenAndPrint(
-  context: CommandContext,
-  options: { readonly fleet: string; readonly yes?: boolean },
-): Promise<void> {
+async function tightenAndPrint(context: CommandContext, options: Consent & { readonly fleet: string }): Promise<void> {
   const fleet = await fleetNumber(context, options.fleet);
   const confirm = (): Promise<void> => {
     for (const line of SHUT_OUT) warn(context, line);
-    return confirmPermanent(options.yes === true, () => [`Fleet ${fleet} stays tightened, also after a transfer.`]);
+    return confirmPermanent(context, options, () => [`Fleet ${fleet} stays tightened, also after a transfer.`]);
   };
   const result = await withSession(context, (session) => tighten(session, { fleet, confirm }));
   const lines = [

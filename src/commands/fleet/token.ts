@@ -6,6 +6,7 @@ import { type CommandContext, action, alignColumns } from "../../terminal/comman
 import { openPublicFolder } from "../../fleet/registrar-folder.js";
 import { OPERATIONS, type Token, createToken, listTokens, revokeToken } from "../../registrar/http/tokens.js";
 import { fleetNumbers } from "../shared/fleet-option.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
 interface CreateOptions {
   readonly fleet?: readonly string[];
@@ -32,6 +33,7 @@ export function registerToken(group: Command): void {
     .command("revoke")
     .description("revoke a token; a running daemon refuses its next request")
     .argument("<name>", "name of the token")
+    .option(...YES)
     .action(action(revoke));
 }
 
@@ -54,7 +56,11 @@ function rowOf({ name, state, created, fleets, operations }: Token): string[] {
   return [name, shown, when(created), fleets === "all" ? fleets : fleets.join(", "), operations.join(", ")];
 }
 
-async function revoke(context: CommandContext, _options: object, name = ""): Promise<void> {
-  const isChanged = await revokeToken(await folderOf(context), name);
+async function revoke(context: CommandContext, consent: Consent, name = ""): Promise<void> {
+  const folder = await folderOf(context);
+  await confirmPermanent(context, consent, () => [
+    "about to revoke a token: the API then refuses every backend that has it",
+  ]);
+  const isChanged = await revokeToken(folder, name);
   context.print({ name, isChanged }, isChanged ? `revoked      ${name}` : `unchanged    ${name} was already revoked`);
 }

@@ -7,8 +7,8 @@ import { confirmed } from "../../invitation/guest-list.js";
 import type { Site } from "../../invitation/invitation.js";
 import { fingerprintOfOffer } from "../../invitation/messages.js";
 import type { Arrived } from "../../invitation/reception.js";
-import { type Terminal, agrees } from "../../operator/mesh/key-holders.js";
 import { describeOutage } from "../../operator/mesh/outage-summary.js";
+import { type Terminal, agrees } from "../shared/terminal.js";
 
 function fingerprintsOf(guests: readonly Arrived[]): Record<string, string> {
   return Object.fromEntries(guests.map(({ part, offer }) => [part.name, fingerprintOfOffer(offer)]));

@@ -13,14 +13,14 @@ import { rosterDigest } from "../../chain/roster.js";
 import { type CommandContext, action, parseAmount, readInput } from "../../terminal/command.js";
 import { checkedRpc, missing } from "../shared/options.js";
 import { text, withOperator } from "../shared/sessions.js";
-import { ownTerminal, strictTerminal } from "../shared/terminal.js";
+import { type Consent, YES, confirmPermanent, ownTerminal } from "../shared/terminal.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { certifyGroupKeys, checkedCrlUrl } from "../../operator/mesh/certification.js";
 import { awaitFirstKeys, expectFounders } from "../../operator/mesh/first-keys.js";
 import { describeGenesis, payFounders, readFounders } from "../../operator/mesh/founders.js";
 import { foundMesh } from "../../operator/mesh/founding.js";
 import { expectMembers, parseMember, parseRegistrar } from "../../operator/mesh/genesis.js";
-import { type Terminal, agrees, confirmHolders, keyHolders } from "../../operator/mesh/key-holders.js";
+import { describeCertification, keyHolders } from "../../operator/mesh/key-holders.js";
 import { costOfDay, gasPriceOf } from "../../committee/client/running-costs.js";
 import { areValidatorsUpdated } from "../../operator/compat/validator-versions.js";
 import { END_OVERLAP } from "./overlap-option.js";
@@ -41,11 +41,10 @@ interface DeployOptions {
   readonly fund?: string;
 }
 
-interface CertifyOptions {
+interface CertifyOptions extends Consent {
   readonly crlUrl?: string;
   readonly endOverlap?: boolean;
   readonly again?: boolean;
-  readonly yes?: boolean;
 }
 
 type FoundOptions = DeployOptions & CertifyOptions & { readonly wait: string };
@@ -88,7 +87,7 @@ export function registerFounding(group: Command): void {
   )
     .option(...CRL_URL)
     .option("--wait <time>", "how long to wait for the validators before the command exits", "24h")
-    .option("--yes", "do not ask before the root CA signs the genesis and the keys; required without a terminal")
+    .option(...YES)
     .action(action(found));
   withDeployOptions(
     group
@@ -107,7 +106,7 @@ export function registerFounding(group: Command): void {
     .option(...CRL_URL)
     .option("--again", "certify the keys again, after members or the revocation list moved")
     .option(...END_OVERLAP)
-    .option("--yes", "do not ask for confirmation of the committee that holds the keys")
+    .option(...YES)
     .action(
       action<CertifyOptions>(async (context, options) => {
         const { value, lines } = await certify(context, options, false);
@@ -135,9 +134,6 @@ async function found(context: CommandContext, options: FoundOptions): Promise<vo
   context.print({ ...value, ...certified.value }, [...certified.lines, fingerprint, spare].join("\n"));
 }
 
-/** Keeps the root CA from signing unconfirmed. `mesh certify` does not use it, because existing scripts expect it to proceed. */
-const foundingTerminal = (): Terminal => strictTerminal("the root CA has not signed", "validators");
-
 /**
  * @param review whether the genesis is shown, and whether a terminal has to confirm it
  * @param waitSeconds for the nodes of a consortium
@@ -148,7 +144,6 @@ export async function deploy(
   review: "ask" | "show" | "none",
   waitSeconds = 0,
 ) {
-  const asks = review === "ask";
   const givenId = options.chainId === undefined ? undefined : BigInt(parseCount(options.chainId, "--chain-id"));
   const isConsortium = givenId === undefined;
   const rpc = options.rpc ?? (isConsortium ? [`http://127.0.0.1:${DEFAULT_RPC_PORT}`] : missing("--rpc <url...>"));
@@ -179,7 +174,7 @@ export async function deploy(
   const registrars = await Promise.all(
     (options.initialGrant ?? []).map(async (path) => parseRegistrar(await read(path), path)),
   );
-  const terminal = foundingTerminal();
+  const terminal = ownTerminal();
   const isJson = context.globals.json === true;
   return withOperator(context, async (operator) => {
     const startChain = async (): Promise<bigint> => {
@@ -216,13 +211,10 @@ export async function deploy(
         if (review === "none") return;
         const { parameters } = plan;
         const daily = costOfDay({ chainId, seats: parameters.committeeSize, parameters }, gasPrice).text;
-        if (!isJson || (asks && ownTerminal().ask !== undefined)) terminal.write(describeGenesis(plan, fund, daily));
-        if (!asks || (await agrees(terminal, "Found this mesh?"))) return;
-        throw new SwarmkeepError("the genesis was not confirmed: nothing was signed", {
-          kind: "refused",
-          code: "not-confirmed",
-          advice: "Correct the member files, the grants or the parameters, and run the command again.",
-        });
+        const genesis = describeGenesis(plan, fund, daily);
+        if (review === "ask")
+          await confirmPermanent(context, {}, () => genesis.trimEnd().split("\n"), { question: "Found this mesh?" });
+        else if (!isJson) terminal.write(genesis);
       },
     });
     if (fund !== undefined) {
@@ -256,7 +248,7 @@ export async function deploy(
  */
 export function certify(
   context: CommandContext,
-  { crlUrl, again, endOverlap, yes = false }: CertifyOptions,
+  { crlUrl, again, endOverlap, yes }: CertifyOptions,
   isFounding: boolean,
   expectHosts?: (hosts: readonly string[]) => void,
 ) {
@@ -273,7 +265,9 @@ export function certify(
             const holders = await keyHolders(ledger, members);
             if (isFounding) expectFounders(holders, members);
             if (expectHosts !== undefined) return expectHosts(hosts);
-            await confirmHolders(holders, hosts, isFounding ? foundingTerminal() : ownTerminal(), yes);
+            const lines = describeCertification(holders, hosts);
+            if (yes === true) ownTerminal().write(`${lines.join("\n")}\n`);
+            await confirmPermanent(context, { yes }, () => lines, { question: "Are these the intended validators?" });
           },
         }),
       ),

@@ -23,7 +23,7 @@ import { shellWord } from "../../base/statements/shell.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { fleetNumbers } from "../shared/fleet-option.js";
 import { text, withOperator, withSharedRegistrar } from "../shared/sessions.js";
-import { YES, confirmPermanent } from "../shared/terminal.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 import { approvalHint } from "./approval-hint.js";
 import { meshPathOf, withPayer } from "./proposer.js";
 
@@ -33,7 +33,7 @@ export function registerGovernance(group: Command): void {
     const command = group.command(name).description(description);
     if (alias !== undefined) command.alias(alias);
     for (const option of options) command.option(...option);
-    if (kind.isPermanent) command.option("--yes", YES);
+    if (kind.isPermanent) command.option(...YES);
     command
       .option("--mesh <file>", "mesh.json; by default that of the data folder")
       .option("--out <file>", "file for the proposal", kind.fileName)
@@ -45,13 +45,12 @@ export function registerGovernance(group: Command): void {
 const NODE_PENDING =
   "The ledger's nodes have not changed yet. If `swarmkeep chain status` does not show the change soon, see docs/options/join-and-leave.md.";
 
-interface GovernOptions {
+interface GovernOptions extends Consent {
   readonly fleet?: string | readonly string[];
   readonly mesh?: string;
   readonly out: string;
   readonly registrar?: string;
   readonly statement?: string;
-  readonly yes?: boolean;
 }
 
 async function govern(context: CommandContext, given: GovernOptions, kind: AnyProposalKind): Promise<void> {
@@ -60,7 +59,7 @@ async function govern(context: CommandContext, given: GovernOptions, kind: AnyPr
   const meshFile = await readMeshFile(await meshPathOf(context, given.mesh));
   const options = await withFleetNumbers(context, given, meshFile);
   await withLedger(meshFile, async (ledger) => {
-    if (statement !== undefined) return submit(context, ledger, kind, statement, options.yes === true);
+    if (statement !== undefined) return submit(context, ledger, kind, statement, options);
     const proposal = await kind.propose(
       ledger,
       kind === GRANT ? await withOwnAccount(context, options) : options,
@@ -106,14 +105,14 @@ async function submit(
   ledger: MeshLedger,
   kind: AnyProposalKind,
   statement: ProposalDomain,
-  isAgreed: boolean,
+  consent: Consent,
 ): Promise<void> {
   const { description, nodeChange, chainId } = kind.proposed(statement);
   const local = nodeChange && (await localNode(context.dataFolder("validator"), chainId));
   const isNodePending = nodeChange && local && isPending(nodeChange, local);
   const send = async (sender: TransactionSender, root?: RootAuthority): Promise<Submitted> => {
     if (kind.isPermanent) {
-      await confirmPermanent(isAgreed, async () => {
+      await confirmPermanent(context, consent, async () => {
         await kind.expectPossible(ledger, statement);
         return [description, ...(await kind.notes(ledger, statement))];
       });

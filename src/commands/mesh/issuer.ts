@@ -2,14 +2,14 @@
 import { type Command, Option } from "commander";
 
 import { meshLabel } from "../../base/encoding/x509/x509-names.js";
-import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { quorumOf } from "../../base/statements/quorum.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { type TokenOptions, missing, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
 import { meshFileOf, withOperator } from "../shared/sessions.js";
-import { YES, confirmPermanent, ownTerminal } from "../shared/terminal.js";
+import { type Consent, YES, confirmPermanent, ownTerminal } from "../shared/terminal.js";
 import { type MeshLedger, rootNumber, withLedger } from "../../committee/client/ledger.js";
 import type { OperatorFolder } from "../../operator/mesh/operator-folder.js";
 import { linkRootToToken } from "../../operator/mesh/root-ca.js";
@@ -61,7 +61,7 @@ export function registerIssuer(mesh: Command): void {
     )
     .option("--stolen", "with --replace-root: the old key is stolen, so there is no overlap")
     .option("--lifetime <time>", KEY_LIFETIME)
-    .option("--yes", "do not ask for confirmation of the issuer's lower threshold")
+    .option(...YES)
     .action(action(add));
   group
     .command("renew")
@@ -77,13 +77,14 @@ export function registerIssuer(mesh: Command): void {
   group
     .command("end-overlap")
     .description("withdraw the experimental issuer's previous root before the end of its overlap")
-    .option("--yes", YES)
+    .option(...YES)
     .action(action(endOverlap));
   group
     .command("revoke")
     .description("revoke an experimental issuer in its root's CRL, and have validators erase its key")
     .argument("<number>", "the issuer's number")
     .option("--compromised", COMPROMISED)
+    .option(...YES)
     .action(action(revoke));
   group
     .command("crl")
@@ -102,6 +103,7 @@ export function registerIssuer(mesh: Command): void {
     .option("--lifetime <time>", LIFETIME)
     .option("--revoke <generation>", "revoke the cross-certificates of this generation of group keys")
     .option("--compromised", COMPROMISED)
+    .option(...YES)
     .action(action(rootCrl));
 }
 
@@ -167,32 +169,34 @@ function keyLifetimeOf({ lifetime }: KeyCommand): number | undefined {
   return lifetime === undefined ? undefined : parseDuration(lifetime, "--lifetime", ISSUER_LIFETIMES);
 }
 
-interface AddCommand extends TokenOptions, KeyCommand {
+interface AddCommand extends TokenOptions, KeyCommand, Consent {
   readonly stolen?: boolean;
   readonly externalRoot?: string;
   readonly rootKeyLabel?: string;
   readonly replaceRoot?: boolean;
-  readonly yes?: boolean;
 }
 
 async function add(context: CommandContext, options: AddCommand): Promise<void> {
-  const { externalRoot, rootKeyLabel, replaceRoot, stolen, yes = false } = options;
+  const { externalRoot, rootKeyLabel, replaceRoot, stolen } = options;
   if (stolen === true && replaceRoot !== true) missing("--replace-root");
   const lifetime = keyLifetimeOf(options);
   const external = await readExternalRoot(externalRoot);
   await withMesh(context, async (operator, mesh) => {
     const token = tokenKeyLocation(options, `swarmkeep-p256-root-${meshLabel(mesh.meshId)}`);
     let { root } = operator;
+    let confirm: (() => Promise<void>) | undefined = () => confirmCost(context, options, mesh);
     if (rootKeyLabel !== undefined) {
       const place = { ...(token ?? missing("--pkcs11 <module>")), key: rootKeyLabel };
+      // The link already changes the folder.
+      await confirm();
+      confirm = undefined;
       root = await linkRootToToken(operator.folder.path, root, place);
     }
-    const confirm = (): Promise<void> => confirmCost(mesh, yes);
     const onRootKept = (): void =>
       ownTerminal().write(
         `warning: the mesh keeps its P-256 root. To replace it, rename ${secondRootFolder(operator)}, run \`swarmkeep mesh root replace\`, and then give --replace-root.\n`,
       );
-    const adding = { external, token, replaceRoot, stolen, confirm, onRootKept };
+    const adding = { external, token, replaceRoot, stolen, ...(confirm && { confirm }), onRootKept };
     const changed = await issuerOperator({ ...operator, root }, mesh, lifetime).add(adding);
     await followCompanyChain({ keeper: { ...operator, root }, mesh, now: now() });
     const renewal = `renewal      the issuer ends unless \`${context.next("mesh issuer renew")}\` runs weekly on this machine; with --lifetime it can last for years: docs/options/issuer.md#renew-it`;
@@ -200,16 +204,11 @@ async function add(context: CommandContext, options: AddCommand): Promise<void> 
   });
 }
 
-/** @throws SwarmkeepError `not-confirmed` */
-async function confirmCost({ quorum }: OperatedMesh, isAgreed: boolean): Promise<void> {
-  const { write, ask } = ownTerminal();
-  write(`${issuerCost(quorum).join("\n")}\n`);
-  if (isAgreed || ask === undefined || /^y(es)?$/i.test((await ask("Add it? [y/N] ")).trim())) return;
-  throw new SwarmkeepError("the P-256 issuer was not added: its lower threshold was not confirmed", {
-    kind: "refused",
-    code: "not-confirmed",
-    advice: "docs/options/issuer.md says which issuer to choose.",
-  });
+/** Shows the issuer's lower threshold also with `--yes`. */
+async function confirmCost(context: CommandContext, consent: Consent, { quorum }: OperatedMesh): Promise<void> {
+  const cost = issuerCost(quorum);
+  if (consent.yes === true) ownTerminal().write(`${cost.join("\n")}\n`);
+  await confirmPermanent(context, consent, () => cost, { question: "Add it?" });
 }
 
 function renew(context: CommandContext, options: KeyCommand & { readonly force?: boolean }): Promise<void> {
@@ -224,12 +223,14 @@ function renewRoot(context: CommandContext, options: KeyCommand): Promise<void> 
   });
 }
 
-async function endOverlap(context: CommandContext, { yes = false }: { readonly yes?: boolean }): Promise<void> {
-  await confirmPermanent(yes, () => ["TLS software that has only the previous P-256 root will refuse the mesh."]);
+async function endOverlap(context: CommandContext, consent: Consent): Promise<void> {
+  await confirmPermanent(context, consent, () => [
+    "TLS software that has only the previous P-256 root will refuse the mesh.",
+  ]);
   await change(context, (issuer) => issuer.endOverlap(), readOperatedMesh);
 }
 
-interface ListCommand {
+interface ListCommand extends Consent {
   readonly lifetime?: string;
   readonly revoke?: string;
   readonly compromised?: boolean;
@@ -241,8 +242,11 @@ function lifetimeOf({ lifetime }: ListCommand): number | undefined {
   return lifetime === undefined ? undefined : parseDuration(lifetime, "--lifetime", ROOT_CRL_LIFETIMES);
 }
 
-function revoke(context: CommandContext, options: ListCommand, given: string): Promise<void> {
+async function revoke(context: CommandContext, options: ListCommand, given: string): Promise<void> {
   const number = parseCount(given, "the issuer's number", 0xffff_ffff, 1);
+  await confirmPermanent(context, options, () => [
+    `about to revoke issuer ${number}, and with it all certificates that it has signed`,
+  ]);
   return change(context, (issuer) => issuer.revoke(number, reasonOf(options)), readOperatedMesh);
 }
 
@@ -258,6 +262,11 @@ async function rootCrl(context: CommandContext, options: ListCommand): Promise<v
     options.revoke === undefined
       ? undefined
       : ({ generation: parseCount(options.revoke, "--revoke", 0xffff_ffff, 1), reason: reasonOf(options) } as const);
+  if (listed !== undefined) {
+    await confirmPermanent(context, options, () => [
+      `about to revoke the cross-certificates of generation ${listed.generation}, and with them all X.509 certificates of those group keys`,
+    ]);
+  }
   await withMesh(
     context,
     async (keeper, mesh) => {

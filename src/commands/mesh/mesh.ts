@@ -33,6 +33,7 @@ import { ROOT_LIFETIME, registerRoot, rootLifetimeOf } from "./root.js";
 import { presetWithBudget } from "../../ca/core/outage-budget.js";
 import { describeOutage } from "../../operator/mesh/outage-summary.js";
 import { type OutageOption, budgetOf, outageOption } from "./outage-option.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
 const ROLE = "operator";
 /** The number of blocks whose state geth proves by default. */
@@ -75,6 +76,7 @@ export function register(group: Command): void {
     .command("directory")
     .description("add the directory of custody keys to a mesh that has none, and to its mesh file")
     .option("--replace", "replace it with an empty one, after a thief of the group keys has written to it")
+    .option(...YES)
     .action(action(directory));
   group
     .command("attestation-log")
@@ -158,7 +160,12 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
   }
 }
 
-async function directory(context: CommandContext, options: { readonly replace?: boolean }): Promise<void> {
+async function directory(context: CommandContext, options: Consent & { readonly replace?: boolean }): Promise<void> {
+  if (options.replace === true) {
+    await confirmPermanent(context, options, () => [
+      "about to replace the directory of custody keys with an empty one",
+    ]);
+  }
   await withOperator(context, async (operator) => {
     const keyDirectory = await addCompanion(operator, "keyDirectory", options);
     const path = operator.folder.file("mesh.json");

@@ -10,8 +10,9 @@ import { type CommandContext, action, readInput } from "../../terminal/command.j
 import { text, withOperator } from "../shared/sessions.js";
 import { approvalHint } from "./approval-hint.js";
 import { type OutageOption, budgetOf, outageOption } from "./outage-option.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
-interface MigrateOptions extends OutageOption {
+interface MigrateOptions extends OutageOption, Consent {
   readonly force?: boolean;
   readonly parameters?: string;
   readonly abandon?: boolean;
@@ -38,6 +39,7 @@ export function registerMigrate(group: Command): void {
     .option("--out <file>", "file for the proposal that validators' operators approve", "successor.json")
     .option("--wait <time>", "how long to wait for other parties before the command exits; it can be repeated", "1h")
     .option("--confirmations <number>", "confirmations to wait for after a deployment", "5")
+    .option(...YES)
     .action(action<MigrateOptions>(migrate));
 }
 
@@ -60,6 +62,9 @@ async function migrate(context: CommandContext, options: MigrateOptions): Promis
         `abandoned    the move to the trust anchor ${abandoned}\nstake        ${stake}`,
       );
     }
+    await confirmPermanent(context, options, () => [
+      "about to move the mesh to new contracts, once the validators' operators have approved that: it cannot return to the current ones",
+    ]);
     const moved = await migrateMesh(operator, { ...common, parameters, budgetSeconds, force, confirmations });
     context.print({ ...moved }, describe(moved));
   });

@@ -11,8 +11,11 @@ import { meshNames } from "../../operator/names/mesh-names.js";
 import { type ChangedNames, type NameChange, changeOwnNames } from "../../operator/names/permitting.js";
 import { obstacleOf, shownSpace } from "../../ca/core/names/name-grants.js";
 import { END_OVERLAP } from "./overlap-option.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
 const NAMES = "DNS domains such as example.com, IP addresses, or ranges such as 10.20.0.0/16";
+
+type NameOptions = NameChange & Consent;
 
 export function registerNames(mesh: Command): void {
   mesh
@@ -22,9 +25,10 @@ export function registerNames(mesh: Command): void {
     )
     .option("--force", "ignore validators that do not answer, and those without a seat")
     .option(...END_OVERLAP)
+    .option(...YES)
     .action(
-      action((context, { force, endOverlap }: NameChange) =>
-        change(context, { updatesProfile: true, force, endOverlap }),
+      action((context, { force, endOverlap, yes }: NameOptions) =>
+        change(context, { updatesProfile: true, force, endOverlap, yes }),
       ),
     );
   const group = mesh.command("names").description("DNS domains and IP ranges that the mesh may certify for registrars");
@@ -34,9 +38,10 @@ export function registerNames(mesh: Command): void {
     .argument("<name...>", NAMES)
     .option("--force", "permit an IP range even if some validators are unreachable and may not support ranges")
     .option(...END_OVERLAP)
+    .option(...YES)
     .action(
-      action((context, { force, endOverlap }: NameChange, ...names) =>
-        change(context, { permit: names.flat().map(checkedNameSpace), force, endOverlap }),
+      action((context, { force, endOverlap, yes }: NameOptions, ...names) =>
+        change(context, { permit: names.flat().map(checkedNameSpace), force, endOverlap, yes }),
       ),
     );
   group
@@ -44,9 +49,10 @@ export function registerNames(mesh: Command): void {
     .description("remove names from the certificates of both issuers; issued certificates stay valid")
     .argument("<name...>", NAMES)
     .option(...END_OVERLAP)
+    .option(...YES)
     .action(
-      action((context, { endOverlap }: NameChange, ...names) =>
-        change(context, { withdraw: names.flat().map(checkedNameSpace), endOverlap }),
+      action((context, { endOverlap, yes }: NameOptions, ...names) =>
+        change(context, { withdraw: names.flat().map(checkedNameSpace), endOverlap, yes }),
       ),
     );
   group
@@ -55,9 +61,10 @@ export function registerNames(mesh: Command): void {
     .argument("[name...]", "such as ca.example.com; they replace earlier ones")
     .option("--force", "set the names even if some validators are unreachable and may not support shared names")
     .option(...END_OVERLAP)
+    .option(...YES)
     .action(
-      action((context, { force, endOverlap }: NameChange, ...names) =>
-        change(context, { shared: names.flat().map(checkedNameSpace), force, endOverlap }),
+      action((context, { force, endOverlap, yes }: NameOptions, ...names) =>
+        change(context, { shared: names.flat().map(checkedNameSpace), force, endOverlap, yes }),
       ),
     );
   group
@@ -72,7 +79,12 @@ function namesLines({ permitted, shared }: Pick<ChangedNames, "permitted" | "sha
   return [`permitted    ${permitted.join(", ") || "none"}`, ...ofValidators];
 }
 
-async function change(context: CommandContext, wanted: NameChange): Promise<void> {
+async function change(context: CommandContext, { yes, ...wanted }: NameOptions): Promise<void> {
+  if (wanted.endOverlap === true) {
+    await confirmPermanent(context, { yes }, () => [
+      "TLS software that has only the previous root may refuse the mesh.",
+    ]);
+  }
   const { permitted, shared, receipt, p256 } = await withOperator(context, async (operator) =>
     withLedger(await operator.meshFile(), (ledger) =>
       withSender(ledger.endpoint, operator.wallet, (sender) => changeOwnNames(ledger, operator, sender, wanted)),

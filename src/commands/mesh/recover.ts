@@ -12,8 +12,9 @@ import { type RecoveryStep, continueRecovery, requestRecovery } from "../../oper
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { text, withOperator } from "../shared/sessions.js";
 import { pasteable } from "../../base/runtime/service-role.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
-interface RecoverOptions {
+interface RecoverOptions extends Consent {
   readonly member?: readonly string[];
   readonly compromised?: boolean;
 }
@@ -29,6 +30,7 @@ export function registerRecover(group: Command): void {
       "--compromised",
       "the keys are compromised, which members in office have to confirm; by default they are lost",
     )
+    .option(...YES)
     .action(action<RecoverOptions>(recover));
 }
 
@@ -54,13 +56,18 @@ function describeAttestedFleet({ attestedFleet }: RecoveryStep): readonly string
   return [`attestation  validators ${rule}, ${remark}`];
 }
 
-async function recover(context: CommandContext, { member: paths, compromised }: RecoverOptions): Promise<void> {
+async function recover(context: CommandContext, { member: paths, compromised, yes }: RecoverOptions): Promise<void> {
   const read = async (path: string): Promise<string> => text(await readInput(path, 65_536));
   const members = await Promise.all((paths ?? []).map(async (path) => parseMember(await read(path), path)));
   await withOperator(context, async (operator) =>
     withLedger(await operator.meshFile(), (ledger) =>
       withSender(ledger.endpoint, operator.wallet, async (sender) => {
         for (const line of await namingNotes(ledger)) process.stderr.write(`${pasteable(line)}\n`);
+        await confirmPermanent(context, { yes }, () => [
+          members.length === 0
+            ? "about to continue the recovery, which ends the current group keys and their committee"
+            : `about to request new group keys in place of the current ones, held by ${members.map(({ account }) => account).join(", ")}`,
+        ]);
         if (members.length === 0) {
           const step = await continueRecovery(ledger, sender);
           const next =

@@ -27,7 +27,7 @@ import {
   withTokenOptions,
 } from "../shared/options.js";
 import { meshFileOf, text, withOperator } from "../shared/sessions.js";
-import { YES, confirmPermanent, ownTerminal, strictTerminal } from "../shared/terminal.js";
+import { type Consent, YES, confirmPermanent, ownTerminal } from "../shared/terminal.js";
 import { readExternalRoot } from "./external-root.js";
 import { propose } from "./govern.js";
 import { type MeshLedger, rootNumber, withLedger, withSender } from "../../committee/client/ledger.js";
@@ -121,7 +121,7 @@ export function registerRoot(mesh: Command): void {
   group
     .command("adopt")
     .description("show the names in service, and record their certificates as signed by this folder")
-    .option("--yes", YES)
+    .option(...YES)
     .action(action(adopt));
   const replacing = group
     .command("replace")
@@ -151,12 +151,12 @@ export function registerRoot(mesh: Command): void {
     .addOption(new Option("--custody <folder>", "data folder of `swarmkeep keys` with the new key").conflicts("pkcs11"))
     .option("--root-key <name>", "the new key is this p256 key in custody (experimental)")
     .option("--out <file>", "file for the proposal", ROOT_REPLACEMENT.fileName)
-    .option("--yes", YES)
+    .option(...YES)
     .option("--statement <file>", "a proposal that enough operators have approved")
     .action(action(replace));
 }
 
-interface RootOptions extends TokenOptions, CustodyOptions, KeystoreOptions, OverlapChoice {
+interface RootOptions extends TokenOptions, CustodyOptions, KeystoreOptions, OverlapChoice, Consent {
   readonly out: string;
   readonly overlap: string;
   readonly lifetime?: string;
@@ -169,7 +169,6 @@ interface RootOptions extends TokenOptions, CustodyOptions, KeystoreOptions, Ove
   readonly spare?: string;
   readonly sparePassphraseFile?: string;
   readonly statement?: string;
-  readonly yes?: boolean;
 }
 
 const now = (): number => seconds(systemClock);
@@ -321,7 +320,7 @@ async function spareKey(context: CommandContext, work: RootWork, path: string, f
   return importSpare(work, opened).finally(() => opened.close());
 }
 
-function adopt(context: CommandContext, { yes = false }: { readonly yes?: boolean }): Promise<void> {
+function adopt(context: CommandContext, consent: Consent): Promise<void> {
   return withOperator(context, async (operator) =>
     withLedger(await operator.meshFile(), async (ledger) => {
       const confirm = (names: CertifiedNames, rootEnds: number): Promise<void> => {
@@ -329,7 +328,7 @@ function adopt(context: CommandContext, { yes = false }: { readonly yes?: boolea
           `The root is valid until ${when(rootEnds)}, and certifies ${describeNames(names)}.`,
           "Continue only if the founder chose all of this: a new root key will certify it too, even after a theft.",
         ];
-        return confirmPermanent(yes, () => lines, strictTerminal("nothing was recorded", "names"));
+        return confirmPermanent(context, consent, () => lines);
       };
       const names = await adoptCertificates({ operator, ledger }, confirm);
       const value = { hosts: hostTexts(names.hosts), shared: names.shared, domains: names.names, crlUrl: names.crlUrl };
@@ -363,7 +362,7 @@ function replace(context: CommandContext, options: RootOptions): Promise<void> {
   const overlap = options.stolen === true ? 0 : parseDuration(options.overlap, "--overlap");
   const stated = statedNames(options);
   return withWork(context, async (work) => {
-    if (options.statement !== undefined) return submit(context, work, options.statement, options.yes === true);
+    if (options.statement !== undefined) return submit(context, work, options.statement, options);
     const ended = await expectOverlapMayEnd(work.ledger, { endOverlap: options.stolen ?? options.endOverlap });
     const certificate = await (options.spare === undefined
       ? newKey(work, options)
@@ -376,7 +375,6 @@ function replace(context: CommandContext, options: RootOptions): Promise<void> {
         `It will not inherit the names in service: ${describeNames(dropped)}.`,
         "If they are yours, as after restoring an older backup, run `swarmkeep mesh root adopt` and propose again.",
       );
-      await confirmPermanent(options.yes === true, () => choice);
     }
     const notes = [
       ...choice,
@@ -393,12 +391,12 @@ function replace(context: CommandContext, options: RootOptions): Promise<void> {
   });
 }
 
-async function submit(context: CommandContext, work: RootWork, path: string, isAgreed: boolean): Promise<void> {
+async function submit(context: CommandContext, work: RootWork, path: string, consent: Consent): Promise<void> {
   const { operator, ledger } = work;
   const proposal = ROOT_REPLACEMENT.parse(text(await readInput(path, 65_536)));
   const { description } = ROOT_REPLACEMENT.proposed(proposal);
   const confirm = (names: CertifiedNames | undefined): Promise<void> =>
-    confirmPermanent(isAgreed, () => [description, ...willCertify(names), ...EARLIER_AGENTS]);
+    confirmPermanent(context, consent, () => [description, ...willCertify(names), ...EARLIER_AGENTS]);
   const result = await replaceRoot(work, proposal, confirm);
   if ("waitsUntil" in result) return report(context, ledger, "next         run this command again after that time");
   await awaitValidators(context, ledger);

@@ -26,6 +26,7 @@ import { type OwnerOptions, expectNoOwnerOptions, openAsOwner } from "./open-as-
 import { type KeyFileOptions, withCustodyKey, withKeyFile } from "./opening-keys.js";
 import { registerOwnerKey } from "./owner-key.js";
 import { contextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
 interface OpenOptions extends OwnerOptions, KeyFileOptions {
   readonly key?: string;
@@ -33,7 +34,7 @@ interface OpenOptions extends OwnerOptions, KeyFileOptions {
   readonly ownerKey?: string;
 }
 
-interface DelegateOptions {
+interface DelegateOptions extends Consent {
   readonly fleet: string;
   readonly out: string;
   readonly device?: string;
@@ -83,6 +84,7 @@ export function registerOpeningCommands(group: Command): void {
       "--another-key",
       "with --device: a first-boot device that lost its folder may request its root for a new key",
     )
+    .option(...YES)
     .action(action(delegate));
 }
 
@@ -149,6 +151,11 @@ async function delegate(context: CommandContext, options: DelegateOptions): Prom
     });
   }
   const device = options.device === undefined ? undefined : await indexOfNamed(context, options.device, { fleetId });
+  if (replace) {
+    await confirmPermanent(context, options, () => [
+      `about to replace the delegated keys of fleet ${fleetId}: earlier ones, and earlier backups, will not open later versions`,
+    ]);
+  }
   const isJoint = (await readOwnOrder(join(context.dataFolder("registrar"), "shards"), fleetId)) !== undefined;
   const { content, versions } = await withMaster(context, (master) =>
     device === undefined ? master.delegate(fleetId, { replace }) : master.keysOfDevice(fleetId, device, { anotherKey }),

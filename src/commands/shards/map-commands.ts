@@ -21,7 +21,7 @@ import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { warnOfEnding } from "./retention.js";
 import { type CommandContext, action, asSwarmkeepError, parseHex } from "../../terminal/command.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
-import { YES, confirmPermanent } from "../shared/terminal.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 import { DEVICE, confirmDevices, namedDevice, warn } from "../fleet/named-devices.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { warnOfInvalidation } from "./joint.js";
@@ -35,7 +35,7 @@ export function registerMapCommands(group: Command): void {
     )
     .requiredOption("--fleet <fleet>", FLEET)
     .requiredOption("--version <number>", "version of the shards")
-    .option("--yes", YES)
+    .option(...YES)
     .action(action(invalidate));
   group
     .command("shorten")
@@ -51,7 +51,7 @@ export function registerMapCommands(group: Command): void {
     .option("--fleet <fleet>", `${FLEET}, with --scope`)
     .option("--scope <scope>", "scope of the devices to exclude")
     .option("--device <device>", `device to exclude: ${DEVICE}`)
-    .option("--yes", YES)
+    .option(...YES)
     .option("--in <time>", "delay before the exclusion applies", "1s")
     .action(action(limit));
   group
@@ -96,20 +96,16 @@ function record(
   );
 }
 
-async function invalidate(
-  context: CommandContext,
-  options: VersionOptions & { readonly yes?: boolean },
-): Promise<void> {
-  const [name, isAgreed] = [await nameOf(context, options), options.yes === true];
+async function invalidate(context: CommandContext, options: VersionOptions & Consent): Promise<void> {
+  const name = await nameOf(context, options);
   await withRegistrarOnLedger(context, async (on, registrar) => {
     const already = await isInvalidated(on.ledger, name);
     if (!already) {
       await warnOfInvalidation(context, on.ledger, name);
-      if (!isAgreed)
-        await confirmPermanent(false, () => [
-          `about to invalidate version ${name.version} of fleet ${name.fleetId}, and with it all signatures that its devices have made`,
-          "To end a version and keep its signatures, use `swarmkeep shards shorten` instead.",
-        ]);
+      await confirmPermanent(context, options, () => [
+        `about to invalidate version ${name.version} of fleet ${name.fleetId}, and with it all signatures that its devices have made`,
+        "To end a version and keep its signatures, use `swarmkeep shards shorten` instead.",
+      ]);
       await invalidateShards(on, name);
     }
     await record(context, on, registrar, name);
@@ -142,11 +138,10 @@ async function shorten(
   });
 }
 
-interface LimitOptions {
+interface LimitOptions extends Consent {
   readonly fleet?: string;
   readonly scope?: string;
   readonly device?: string;
-  readonly yes?: boolean;
   readonly in: string;
 }
 
@@ -162,11 +157,14 @@ async function limit(context: CommandContext, { fleet, scope, device, yes, in: l
   const fleetId = fleet === undefined ? undefined : await fleetNumber(context, fleet);
   await withRegistrarOnLedger(context, async (on, registrar) => {
     const named = device === undefined ? undefined : await namedDevice(context, registrar, device);
-    if (named !== undefined) await confirmDevices(context, "exclude from the current shards", [named], yes === true);
     const target =
       named === undefined
         ? { fleetId: fleetId as number, scope: checkedScope(scope as string) }
         : { device: named.index };
+    const change = "exclude from the current shards";
+    await (named === undefined
+      ? confirmPermanent(context, { yes }, () => [`about to ${change}: the devices of fleet ${fleetId} in ${scope}`])
+      : confirmDevices(context, change, [named], { yes }));
     const until = await limitAfter(on, target, seconds);
     const who = named === undefined ? `devices in ${scope}` : `device ${named.index}`;
     context.print(

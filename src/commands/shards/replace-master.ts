@@ -10,19 +10,18 @@ import { signingMaster } from "../../shards/keys/root-signature.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { type TokenOptions, tokenKeyLocation, withTokenOptions } from "../shared/options.js";
 import { withRegistrar, withSharedRegistrar } from "../shared/sessions.js";
-import { YES, confirmPermanent } from "../shared/terminal.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 import { approvalSteps } from "./joint.js";
 
-interface ReplaceOptions extends TokenOptions {
+interface ReplaceOptions extends TokenOptions, Consent {
   readonly lost?: boolean;
-  readonly yes?: boolean;
 }
 
 export function registerReplaceMaster(group: Command): void {
   withTokenOptions(group.command("replace-master"), "it contains the registrar's account and random digits")
     .description("replace the master secret, and print the steps by which devices change to the new one")
     .option("--lost", "the old master is lost: only devices and delegated keys will open earlier sealed data")
-    .option("--yes", YES)
+    .option(...YES)
     .action(action(replace));
   group
     .command("master-code")
@@ -33,7 +32,7 @@ export function registerReplaceMaster(group: Command): void {
 async function replace(context: CommandContext, options: ReplaceOptions): Promise<void> {
   // Report mistakes in the token options before the question.
   tokenKeyLocation(options, "");
-  await confirmPermanent(options.yes === true, () => [
+  await confirmPermanent(context, options, () => [
     "All fleets of this folder get a new master for shards. Earlier backups and delegated keys will not open later data,",
     "and a device whose Swarmkeep lacks this command gets no shards until it is updated.",
     "The validators' operators have to approve the new master before the next rotation, or devices refuse its shards.",

@@ -11,8 +11,9 @@ import { readSettings, replaceTlsFile } from "../../daemon/settings.js";
 import { type ReplacedTlsKey, replaceRegisteredTlsKey } from "../../daemon/tls-replacement.js";
 import { action, describe } from "../../terminal/command.js";
 import { asValidator } from "../shared/sessions.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
-interface ReplaceOptions {
+interface ReplaceOptions extends Consent {
   readonly mesh?: string;
   readonly force?: boolean;
 }
@@ -33,14 +34,18 @@ export function registerReplaceTlsKey(group: Command): void {
       "mesh.json, to register the key at once; otherwise the validator does so at its next start",
     )
     .option("--force", "replace it although customers then lose the shares that this validator has in custody")
+    .option(...YES)
     .action(
-      action<ReplaceOptions>(async (context, { mesh, force }) => {
+      action<ReplaceOptions>(async (context, { mesh, force, yes }) => {
         const path = context.dataFolder("validator");
         // Fails for a mistyped path, before a folder is created there.
         await readSettings(path);
         const folder = await openDataFolder(path, "validator");
         try {
           if (force !== true) expectNoCustody(folder);
+          await confirmPermanent(context, { yes }, () => [
+            `about to erase the TLS key in ${path}, and to create another`,
+          ]);
           const passphrase = await context.passphrase(path);
           const { pin, receipt }: ReplacedTlsKey =
             mesh === undefined

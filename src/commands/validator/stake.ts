@@ -6,7 +6,7 @@ import { formatEther } from "../../base/statements/ether.js";
 import { when } from "../../base/statements/time.js";
 import { action, parseAmount } from "../../terminal/command.js";
 import { FORMER, type MemberOptions, asValidator } from "../shared/sessions.js";
-import { YES, confirmPermanent } from "../shared/terminal.js";
+import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
 export function registerStake(group: Command): void {
   const command = (words: string, description: string): Command =>
@@ -32,11 +32,11 @@ export function registerStake(group: Command): void {
       .option("--former", FORMER)
       .option("--abandoned <address>", "use the contracts of a move that was given up, by their trust anchor");
   atFormer(command("exit", "leave the mesh permanently; the stake can be withdrawn after the unbonding time"))
-    .option("--yes", YES)
+    .option(...YES)
     .action(
-      action<MemberOptions & { readonly yes?: boolean }>((context, options) =>
+      action<MemberOptions & Consent>((context, options) =>
         asValidator(context, options, async (ledger, sender) => {
-          await confirmPermanent(options.yes === true, () => exitInWords(ledger, sender));
+          await confirmPermanent(context, options, () => exitInWords(ledger, sender));
           const { withdrawable, receipt } = await startExit(ledger, sender);
           const { transactionHash: transaction } = receipt;
           const then =

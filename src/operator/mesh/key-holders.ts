@@ -4,7 +4,6 @@
  */
 import { ZeroAddress } from "ethers";
 
-import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { visibleText } from "../../base/statements/text.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { operatorName } from "./founders.js";
@@ -64,37 +63,15 @@ export function describeHolders(holders: readonly KeyHolder[]): string {
     .join("\n");
 }
 
-/** Interaction with the owner of a root CA. */
-export interface Terminal {
-  readonly write: (text: string) => void;
-  /** Undefined without a terminal: then no confirmation is requested. */
-  readonly ask: ((question: string) => Promise<string>) | undefined;
-}
-
-/** Asks a question that has to be answered with yes; true without a terminal. */
-export async function agrees({ ask }: Pick<Terminal, "ask">, question: string): Promise<boolean> {
-  return ask === undefined || /^y(es)?$/i.test((await ask(`${question} [y/N] `)).trim());
-}
-
 /**
- * Prints the key holders and asks for confirmation, unless `isAgreed` is set.
+ * Returns the lines that the root CA's owner confirms.
  * @param hosts all hosts in the certificate, including reserves' hosts and hosts that a holder no longer uses
- * @throws SwarmkeepError `not-confirmed`
  */
-export async function confirmHolders(
-  holders: readonly KeyHolder[],
-  hosts: readonly string[],
-  { write, ask }: Terminal,
-  isAgreed: boolean,
-): Promise<void> {
-  write(`The root CA is about to certify the group keys of this committee:\n${describeHolders(holders)}\n`);
-  write(`Validators can then get certificates for these hosts, and for all names below them: ${hosts.join(", ")}\n`);
-  if (isAgreed || (await agrees({ ask }, "Are these the intended validators?"))) return;
-  throw new SwarmkeepError("the group keys were not certified: the committee that holds them was not confirmed", {
-    kind: "refused",
-    code: "not-confirmed",
-    advice:
-      "Compare accounts and operators with the member.json of each validator. If unknown validators took seats, found a new mesh.",
-    details: { accounts: holders.map(({ account }) => account) },
-  });
+export function describeCertification(holders: readonly KeyHolder[], hosts: readonly string[]): string[] {
+  return [
+    "The root CA is about to certify the group keys of this committee:",
+    ...describeHolders(holders).split("\n"),
+    `Validators can then get certificates for these hosts, and for all names below them: ${hosts.join(", ")}`,
+    "Compare accounts and operators with the member.json of each validator. If unknown validators took seats, found a new mesh.",
+  ];
 }

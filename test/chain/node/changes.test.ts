@@ -119,7 +119,7 @@ function scenario(this: Mocha.Suite): void {
   it("replaces a node with approvals and votes of both versions", async () => {
     await stop(d);
     startOld(e);
-    const line = `replace d --member ${memberOf(e)}`;
+    const line = `replace d --member ${memberOf(e)} --yes`;
     await promisify(execFile)(process.execPath, [oldProgram, "chain", ...line.split(" "), "--data", c.data]);
     for (const one of [a, b]) await output(one, line);
     await voting("abce");
@@ -182,7 +182,7 @@ function scenario(this: Mocha.Suite): void {
       async () => Number(await rpc(b, "net_peerCount")) === 4,
     );
     await stop(a);
-    for (const one of [b, c, e]) await output(one, `replace g --member ${memberOf(f)}`);
+    for (const one of [b, c, e]) await output(one, `replace g --member ${memberOf(f)} --yes`);
     await voting("bcef");
     // The block after the change still needs all three former voters that stay.
     await transact(f);

@@ -32,7 +32,7 @@ describe("swarmkeep keys import", () => {
     return JSON.parse(stdout) as Record<string, unknown>;
   };
   const imported = (name: string, file: string, ...words: readonly string[]) =>
-    ["import", name, file, ...words, "--custodian", ...custodians] as const;
+    ["import", name, file, ...words, "--yes", "--custodian", ...custodians] as const;
 
   before(async () => {
     folder = await scratchFolder();
@@ -165,10 +165,10 @@ describe("swarmkeep keys import", () => {
         expect(stdout).to.equal("a letter");
 
         const recovery = ["--recovery", join(folder, "client", "recovery", "letters.1.recovery")];
-        expectSentence(await keys("delete", "letters"), "refused", "custody-unapproved");
+        expectSentence(await keys("delete", "letters", "--yes"), "refused", "custody-unapproved");
         const [request] = (await json("approve", "letters", ...recovery))["requests"] as { sha256: string }[];
         await json("approve", "letters", "--sha256", String(request?.sha256), ...recovery);
-        await json("delete", "letters");
+        await json("delete", "letters", "--yes");
         expectSentence(await keys("encrypt", "letters", letter, "--out", `${letter}.lost`), "refused", "key-deleted");
         expect((await keys("list")).stdout.match(/\S+ {2}being deleted$/gm)).to.deep.equal(["letters  being deleted"]);
       });

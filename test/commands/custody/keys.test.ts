@@ -194,11 +194,11 @@ describe("swarmkeep keys", () => {
   it("replaces the shares, and schedules the deletion of a key, which can be cancelled", async () => {
     const rotated = await json("rotate", "deploy");
     expect(rotated).to.include({ version: 2, ssh });
-    expectSentence(await keys("delete", "deploy"), "refused", "custody-unapproved");
+    expectSentence(await keys("delete", "deploy", "--yes"), "refused", "custody-unapproved");
     const approve = ["approve", "deploy", "--recovery", join(folder, "client", "recovery", "deploy.2.recovery")];
     const { requests } = (await json(...approve)) as { requests: { sha256: string }[] };
     await json(...approve, "--sha256", String(requests[0]?.sha256));
-    const deleted = await json("delete", "deploy");
+    const deleted = await json("delete", "deploy", "--yes");
     expect(Date.parse(String(deleted["deletion"]))).to.be.above(Date.now());
     expectSentence(await keys("sign", "deploy", join(folder, "release")), "refused", "custody-deletion");
     expect(await json("delete", "deploy", "--cancel")).to.deep.equal({ name: "deploy", deletion: null });

@@ -176,7 +176,7 @@ describe("a device on the command line", () => {
       };
       const terminal = { write, ask: answer === undefined ? undefined : ask };
       const code = await codeOf(
-        confirmDevices({ globals: { json } }, "revoke", [await finder.find(text)], isAgreed, terminal),
+        confirmDevices({ globals: { json } }, "revoke", [await finder.find(text)], { yes: isAgreed }, terminal),
       );
       return [code, seen];
     }
@@ -185,13 +185,13 @@ describe("a device on the command line", () => {
     expect(await confirm("SN-0417", "y")).to.deep.equal(["done", asked]);
     expect(await confirm("SN-0417", "")).to.deep.equal(["not-confirmed", asked]);
     expect(await confirm("SN-0417", "", { isAgreed: true })).to.deep.equal(["done", shown]);
-    expect(await confirm("index:0")).to.deep.equal(["done", shown]);
-    expect(await confirm("index:512")).to.deep.equal(["done", ""]);
+    expect(await confirm("index:0")).to.deep.equal(["not-confirmed", shown]);
+    expect(await confirm("index:512", undefined, { isAgreed: true })).to.deep.equal(["done", ""]);
     expect(await confirm("index:512", "", { isAgreed: true, json: true })).to.deep.equal(["done", ""]);
     const [code, question] = await confirm("index:512", "n");
     expect(code).to.equal("not-confirmed");
     expect(question).to.contain("about to revoke:\n  device 512");
-    const [, line = ""] = await confirm("index:0", undefined, { json: true });
+    const [, line = ""] = await confirm("index:0", undefined, { isAgreed: true, json: true });
     expect(JSON.parse(line)).to.have.nested.property("labels[0].serialNumber", "SN-0417");
   });
 

@@ -60,7 +60,9 @@ describe("the commands that protect a validator from old copies", () => {
     await writeFile(join(data, "custody", "keys", "aa.sealed"), "");
     expectSentence(await attempt("validator", "replace-tls-key"), "refused", "custodian-in-use");
     expect(await identity()).to.deep.equal(before);
-    const { pin } = JSON.parse(await run("validator", "replace-tls-key", "--force", "--json")) as { pin: string };
+    const { pin } = JSON.parse(await run("validator", "replace-tls-key", "--force", "--yes", "--json")) as {
+      pin: string;
+    };
     expect(pin).not.to.equal(before.pin);
     expect(await identity()).to.deep.equal({ ...before, pin });
   });

@@ -81,9 +81,11 @@ function stepsOfBlock(lines: readonly string[], page: string, firstLine: number)
   return commands.map((command) => {
     const [, code = command.text, comment = ""] = /^(.*\S) +# (.*)$/s.exec(command.text) ?? [];
     const inOwnTerminal = comment.includes("keeps running");
+    // The tests have no terminal at which to answer.
+    const typed = comment.includes("answer y") ? code.replace(/( &)?$/, " --yes$1") : code;
     return {
       ...command,
-      text: inOwnTerminal ? `${code} &` : code,
+      text: inOwnTerminal ? `${typed} &` : typed,
       comment,
       exitCode: Number(/exits with (\d+)/.exec(comment)?.[1] ?? 0),
       runsOn: MACHINES.find((who) => comment.includes(who)) ?? "own machine",

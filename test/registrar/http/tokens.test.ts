@@ -40,11 +40,11 @@ describe("tokens of the registrar's API", () => {
 
   it("revokes a token, reports a repetition, and keeps its name taken", async () => {
     const token = await done("fleet token create once --all-fleets --allow provision");
-    const mistaken = await tried(`fleet token revoke ${token}`);
+    const mistaken = await tried(`fleet token revoke ${token} --yes`);
     expectSentence(mistaken, "usage", "bad-name");
     expectNoSecret(mistaken.stderr, [token.slice(-64)]);
-    expect(await done("fleet token revoke once")).to.match(/^revoked/);
-    expect(await done("fleet token revoke once")).to.match(/^unchanged/);
+    expect(await done("fleet token revoke once --yes")).to.match(/^revoked/);
+    expect(await done("fleet token revoke once --yes")).to.match(/^unchanged/);
     expectSentence(await tried("fleet token create once --fleet 1 --allow show"), "usage", "token-exists");
     expect(await stateOf(token)).to.equal("revoked");
   });
@@ -56,7 +56,7 @@ describe("tokens of the registrar's API", () => {
       ["create x --fleet 1 --allow everything", "bad-rights"],
       ["create x --fleet 1 --allow show register", "bad-rights"],
       ["create x --fleet one --allow show", "unknown-fleet"],
-      ["revoke x", "no-such-token"],
+      ["revoke x --yes", "no-such-token"],
     ] as const) {
       expectSentence(await tried(`fleet token ${words}`), "usage", code);
     }
@@ -67,7 +67,7 @@ describe("tokens of the registrar's API", () => {
     const [archive, restored] = [`${folder}.tar`, `${folder}-restored`];
     const token = await done("fleet token create stolen --fleet 1 --allow revoke");
     await done(`backup --out ${archive}`);
-    await done("fleet token revoke stolen");
+    await done("fleet token revoke stolen --yes");
     expect(await done(`restore ${archive}`, restored)).to.contain("All tokens of its API have ended");
     expect(await stateOf(token, restored)).to.equal("restored");
     expect(await done("fleet token list", restored)).to.match(/stolen +ended by a restore/);

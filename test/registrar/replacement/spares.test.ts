@@ -85,7 +85,7 @@ describe("a device's identity through replacements", () => {
 
   it("gives a spare the device's place and its join token in one command", async () => {
     const out = join(await scratchFolder(), "tokens.csv");
-    const line = `fleet replace pump-1 --spare-serial N-1 --out ${out}`;
+    const line = `fleet replace pump-1 --spare-serial N-1 --out ${out} --yes`;
     await writeFile(out, "other content");
     expect([(await run(line)).code, await isBarred(1)]).to.deep.equal([2, false]);
     await writeFile(out, "");

@@ -196,7 +196,7 @@ describe("a new master for shards", () => {
     const command = async (variables = {}) => {
       const meshFile = join(owner.path, "mesh.json");
       await writeMeshFile(meshFile, world.file);
-      const words = ["shards", "replace-master", "--json", "--data", owner.path];
+      const words = ["shards", "replace-master", "--yes", "--json", "--data", owner.path];
       const result = await swarmkeep(words, { SWARMKEEP_PASSPHRASE: PASSPHRASE, ...variables });
       await writeMeshFile(meshFile, { ...world.file, meshId });
       return result;

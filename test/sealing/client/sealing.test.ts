@@ -337,7 +337,7 @@ describe("sealed data", () => {
     expect((await withKey("key")).stdout).to.equal("23.5 degrees");
     const delegated = await readFile(file("key"));
     expectSentence(await owner("open", file("sealed"), "--out", file("key")), "usage", "key-file-exists");
-    const replaced = await owner("delegate", "--fleet", "1", "--replace", "--out", file("key"), "--json");
+    const replaced = await owner("delegate", "--fleet", "1", "--replace", "--yes", "--out", file("key"), "--json");
     expect(await readFile(join(JSON.parse(replaced.stdout).previous, "key"))).to.deep.equal(delegated);
     await owner("delegate", "--fleet", "1", "--device", "1", "--out", file("own"));
     expectSentence(await withKey("own"), "usage", "bad-fleet-key");

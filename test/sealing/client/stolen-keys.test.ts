@@ -257,7 +257,7 @@ describe("stolen secrets of shards and sealing", () => {
     const meshFile = join(world.registrar, "mesh.json");
     await writeMeshFile(meshFile, world.holders.file);
     for (const version of ["1", "2"]) {
-      const words = ["shards", "invalidate", "--fleet", "1", "--version", version, "--data", world.registrar];
+      const words = ["shards", "invalidate", "--fleet", "1", "--version", version, "--yes", "--data", world.registrar];
       const { code, stderr } = await swarmkeep(words, { SWARMKEEP_PASSPHRASE: PASSPHRASE });
       expect([code, stderr.includes("version 2 of fleet 1 is erased")], stderr).to.deep.equal([0, version === "2"]);
     }

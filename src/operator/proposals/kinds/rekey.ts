@@ -27,6 +27,7 @@ export const REKEY = new ProposalKind<"Rekey" | "RekeyAfter", RekeyFields, { rea
   name: "rekey",
   statements: ["Rekey", "RekeyAfter"],
   whileMoving: true,
+  isPermanent: true,
   version: ({ ceremony }) => (ceremony === undefined ? 1 : 2),
   command: {
     name: "rekey",

@@ -54,6 +54,7 @@ export const SUCCESSOR = new ProposalKind<"Successor", SuccessorFields, SucceedO
   name: "successor",
   statements: ["Successor"],
   whileMoving: true,
+  isPermanent: true,
   command: {
     name: "succeed",
     description: "propose the mesh's successor; with --statement, collect the committee's signature and submit it",

@@ -260,7 +260,9 @@ describe("a registrar of joint shards", () => {
     expect(await left()).to.equal(365);
     await shards("shorten --version 1 --lifetime 3d");
     expect(await left()).to.equal(3);
-    expect((await run("invalidate --fleet 1 --version 1")).stderr).to.match(/^warning: this voids all earlier.*\n$/);
+    expect((await run("invalidate --fleet 1 --version 1 --yes")).stderr).to.match(
+      /^warning: this voids all earlier.*\n$/,
+    );
     expect([await left(), await shards("check")]).to.deep.equal([0, "joint-version-unusable"]);
     expect(describeDeadline(await deadline(), await now())).to.match(/of fleet 1 was invalidated: /);
   });

@@ -85,7 +85,7 @@ describe("a registrar's shards over time", () => {
     await shards(`generate --joint --owner ${first}`);
     await backUp();
     await shards(`generate --owner ${second}`);
-    await shards("invalidate --version 1");
+    await shards("invalidate --version 1 --yes");
     expect((await restore()).join()).to.contain(`fleet 1, for ${second}`);
     expect(await findings()).to.deep.equal(["warning withdrawal-lost", "warning joint-version-lost"]);
     expectSentence(await swarmkeepInProcess(words("check")), "refused", "joint-version-lost");
@@ -171,7 +171,7 @@ describe("a registrar's shards over time", () => {
     await backUp();
     const code = async () => (await json(["shards", "master-code", "--data", registrar]))["code"];
     const stolen = await code();
-    await json(["shards", "replace-master", "--data", registrar]);
+    await json(["shards", "replace-master", "--yes", "--data", registrar]);
     await shards("generate");
     const steps = await restore();
     await up();

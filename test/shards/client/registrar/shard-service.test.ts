@@ -247,8 +247,8 @@ describe("the daemon of a fleet's shards", () => {
     await writeFile(writing, "");
     const commands = [
       ["revoke", "--hold", "--index", "1"],
-      ["shards", "limit", "--device", "2"],
-      ["shards", "invalidate", "--fleet", "1", "--version", "1"],
+      ["shards", "limit", "--device", "2", "--yes"],
+      ["shards", "invalidate", "--fleet", "1", "--version", "1", "--yes"],
       ["fleet", "provision", "more", "--identity-keys", "1", "--scope", "geo:u33d"],
     ];
     const turns = await world.turns(2);
