@@ -21,6 +21,12 @@ export interface ReleasedVersion {
 /** Newest first. */
 export const RELEASED_VERSIONS: readonly [ReleasedVersion, ...ReleasedVersion[]] = [
   {
+    version: "0.7.0",
+    commit: "bdd32f0161de5f027aafd13eb0a788cdc647e1b1",
+    shownAs: "0.7.0",
+    build: (folder) => buildWithBorrowedTools(folder, "scripts/tooling", ["bundle", "program"]),
+  },
+  {
     version: "0.6.0",
     commit: "5ae0ce274afbef04b7b747a88743f53daeaa3105",
     shownAs: "0.6.0",

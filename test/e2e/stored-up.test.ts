@@ -1,5 +1,5 @@
 /** Scenario: the meshes that `swarmkeep up` of released versions stored continue, and all that they protected opens. */
-import { ECDH, verify } from "node:crypto";
+import { ECDH, X509Certificate, verify } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,8 +15,10 @@ import type { Page } from "../../src/explorer/lines.js";
 import type { KeyLine } from "../../src/explorer/views/keys/view.js";
 import type { LocalAcme } from "../../src/local/local-acme.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
+import { hostAgent } from "../embedded/built-agent.js";
 import { callerOf } from "../registrar/http/client.js";
 import { STORED_AT, VERSIONS, type Version } from "../releases/archives.js";
+import { withTool } from "../tools.js";
 import { expectPages } from "./explorer-beside.js";
 import { StoredMesh } from "./stored-mesh.js";
 import { eventually } from "./waiting.js";
@@ -24,6 +26,7 @@ import { eventually } from "./waiting.js";
 const NAMES = ["10.20.0.0/16", "example.test"];
 /** Age of a mesh of 0.3.0 or later from which its device has erased its keys (docs/options/sealing.md). */
 const RETAINED_DAYS = 92;
+const CLIENT_AUTHENTICATION = "1.3.6.1.5.5.7.3.2";
 
 /** JSON of `keys show`. */
 interface ShownKey extends Pick<KeyLine, "customer" | "kind" | "version" | "threshold" | "publicKey"> {
@@ -253,7 +256,7 @@ function scenario(storedBy: Version): void {
     });
   }
 
-  if (storedBy === "0.6.0") {
+  if (VERSIONS.indexOf(storedBy) >= VERSIONS.indexOf("0.6.0")) {
     it("opens a file of joint shards with the owner's key, and seals for that owner again", async () => {
       const open = (file: string) =>
         mesh.succeed("registrar", "shards", "open", file, "--key", sample("owner.key"), "--out", "-");
@@ -272,6 +275,24 @@ function scenario(storedBy: Version): void {
       expect(await textOf("tokens.csv")).to.contain(tokens);
       expect(await mesh.succeed("registrar", "fleet", "show", "gate valve")).to.contain("J-002");
     });
+  }
+
+  if (storedBy === "0.7.0") {
+    withTool("cmake", "the stored folder of swarmkeep-lite", () =>
+      it("renews the certificate of its small device, with the stored key and profile", async () => {
+        const [data, out] = [mesh.file("devices", "router"), mesh.file("tls", "router")];
+        const program = hostAgent();
+        await eventually("the small device renews", async () => {
+          const { code, stderr } = await mesh.tool(program, "run", "--once", "--data", data, "--out", out);
+          return code === 0 || Promise.reject(new Error(stderr));
+        });
+        const stored = new X509Certificate(await readFile(sample("router-tls/tls.crt")));
+        const renewed = new X509Certificate(await readFile(join(out, "tls.crt")));
+        expect(renewed.validToDate.getTime()).to.be.above(mesh.now());
+        expect(renewed.publicKey.equals(stored.publicKey)).to.equal(true);
+        expect([renewed.subject, renewed.keyUsage]).to.deep.equal([stored.subject, [CLIENT_AUTHENTICATION]]);
+      }),
+    );
   }
 
   if (storedBy !== VERSIONS.at(-1)) return;
