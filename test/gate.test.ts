@@ -81,6 +81,16 @@ describe("a run of the gate", () => {
     expect(ran("--gate").stdout).to.match(/passed in \d+ s: tests in Solidity/);
   });
 
+  it("the gate lists the programs that its files and their fixtures check for, and runs no test for that", async () => {
+    const { ran } = await gateWith({
+      "test/a.test.ts": `import "./engines.js"; () => with${"Tool"}("pebble", "orders", define); ${noting("a")}`,
+      "test/engines.ts": `() => skip${"Without"}(this, "geth", "cometbft");`,
+      "test/b.test.ts": `() => with${"Tool"}("step-ca", "moves", define);`,
+    });
+    expect(ran("--programs", "--gate")).to.deep.include({ lines: ["cometbft", "geth", "pebble"], titles: [] });
+    expect(ran("--programs", "--all").lines).to.include("step-ca");
+  });
+
   it("refuses a change that would repeat the turn of the last landing", async () => {
     const { ran, land } = await gateWith();
     land();

@@ -7,6 +7,8 @@ const REFERENCE = /(?:from |import |(?:import|require|resolve|new URL)\(\s*)"([\
 const TYPE_IMPORT = /^import type [^;]*;/gm;
 /** The product and generated code, which are no fixtures. */
 const PRODUCT = /^(src|dist|scripts|typechain-types|node_modules)\//;
+/** A check for installed programs: the first argument of test/tools.ts's functions, or all of `skipWithout`. */
+const PROGRAM_CHECK = /\b(?:(?:withTool|hasTool)\(\s*"[^"]+"|skipWithout\([^)]+)/g;
 
 const isFile = (path) => statSync(path, { throwIfNoEntry: false })?.isFile() === true;
 
@@ -33,4 +35,12 @@ export function sourcesOf(path, found = new Map()) {
     if (fixture !== undefined && !found.has(fixture) && !PRODUCT.test(fixture)) sourcesOf(fixture, found);
   }
   return found;
+}
+
+/** Returns the names of the programs that these tests or their fixtures check for. */
+export function programsOf(paths) {
+  const sources = new Map();
+  for (const path of paths) sourcesOf(path, sources);
+  const checks = [...sources.values()].flatMap((text) => text.match(PROGRAM_CHECK) ?? []);
+  return [...new Set(checks.flatMap((check) => check.match(/(?<=")[\w.-]+(?=")/g) ?? []))].toSorted();
 }

@@ -11,7 +11,7 @@ import { MOCHA, SOLIDITY, contracts, runFiles, variablesOf } from "./test-jobs.m
 import { shardFiles } from "./test-plan.mjs";
 import { citedTitles, pathOf } from "./test-promises.mjs";
 import { DURATIONS, lastResults, readDurations, recordDurations, saveResults } from "./test-record.mjs";
-import { testFiles } from "./test-sources.mjs";
+import { programsOf, testFiles } from "./test-sources.mjs";
 import { SUITE, machineNeeds, suiteFiles } from "./test-suite.mjs";
 import { briefly, leftOutLines, totalLines } from "./test-summary.mjs";
 import { SCHEDULE, SOLIDITY_FILES, gateOf, readSchedule, turnOf, withSlowFiles, writeSchedule } from "./test-turns.mjs";
@@ -27,7 +27,8 @@ const CACHES = { compiled: "cache/node", keys: "cache/scrypt" };
 const [flag, text] = [{ type: "boolean" }, { type: "string" }];
 /** Options that choose the files, or another task. They exclude each other. */
 const CHOICES = { all: flag, gate: flag, changed: flag, failed: flag, "next-landing": flag };
-const OPTIONS = { ...CHOICES, shard: text, rest: flag, bail: flag, record: flag, grep: text, "days-ahead": text };
+const MODIFIERS = { shard: text, rest: flag, bail: flag, record: flag, programs: flag, grep: text, "days-ahead": text };
+const OPTIONS = { ...CHOICES, ...MODIFIERS };
 
 const FILES = testFiles();
 const PARTS = [...new Set(FILES.map((path) => path.split("/")).flatMap((names) => (names[2] ? [names[1]] : [])))];
@@ -43,7 +44,8 @@ const SETTING = {
   daysAhead: daysAhead(options["days-ahead"]),
 };
 
-if (options["next-landing"]) await prepareLanding(positionals[0] ?? landedCommit() ?? "HEAD");
+if (options.programs) printPrograms(plan());
+else if (options["next-landing"]) await prepareLanding(positionals[0] ?? landedCommit() ?? "HEAD");
 else if (options.record && process.argv.length === 3) record();
 else if (options.grep === undefined && (options.record || positionals.every(isPart))) await runAll(plan());
 else await runNamed(positionals.length > 0 ? positionals.flatMap(filesOf) : FILES);
@@ -115,6 +117,12 @@ async function prepareLanding(name) {
   }
   console.log(`Landing ${schedule.landing} begins at ${base.slice(0, 8)}, and has turn ${turnOf(schedule) + 1}.`);
   console.log(`Commit ${SCHEDULE} and ${DURATIONS}.`);
+}
+
+/** Prints the programs that the chosen tests ask for, one on each line, so that `.ci/run` compiles no others. */
+function printPrograms({ groups }) {
+  const files = groups.flatMap(({ names }) => names.filter((name) => name !== SOLIDITY).map(pathOf));
+  for (const program of programsOf(files)) console.log(program);
 }
 
 function record() {

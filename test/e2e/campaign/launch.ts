@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { TYPESCRIPT, run } from "../../tools.js";
+import { TYPESCRIPT, hasTool, run } from "../../tools.js";
 import { noSlowNetwork } from "../network/slow-network.js";
 import { guarded } from "../processes.js";
 import { type History, readHistory } from "./history.js";
@@ -22,9 +22,7 @@ const INIT = ["sh", "-c", 'echo -10 2>/dev/null >/proc/self/autogroup; nice -n -
 
 /** Returns the reason why this machine cannot run a campaign, if any. */
 export async function campaignObstacle(): Promise<string | undefined> {
-  for (const engine of ["geth", "cometbft"]) {
-    if ((await run(engine, ["version"])).code !== 0) return `${engine} is not installed`;
-  }
+  if (!hasTool("geth") || !hasTool("cometbft")) return "geth or cometbft is not installed";
   if ((await run("unshare", [...NAMESPACES, "true"])).code !== 0) return "it needs root on Linux, for namespaces";
   return noSlowNetwork();
 }
