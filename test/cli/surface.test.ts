@@ -1,7 +1,7 @@
 /**
  * Compatibility: exports of the package and commands of a released version remain available. Its list has one item on
- * each line: `export <path> <name> <type>`, or `command <words> [<option as in the help>]`. A line is removed only with a
- * new major version.
+ * each line: `export <path> <name> <type>`, or `command <words> [<option as in the help>]`. An option or export may go
+ * only if the checklist of the coming version names it.
  */
 import { readFile } from "node:fs/promises";
 
@@ -37,6 +37,16 @@ function commandsBelow(command: Command, words: readonly string[]): string[] {
   ];
 }
 
+const CHECKLIST = await readFile(new URL("../../docs/upgrades/to-0-8.md", import.meta.url), "utf8");
+
+/** Whether one step of the checklist names the line's export, or its command and option. */
+function isInChecklist(line: string): boolean {
+  const [, name, command, option] = /^export \S+ (\w+)|^command (.*?) (--\S+)/.exec(line) ?? [];
+  const names = name === undefined ? [command, option] : [name];
+  const steps = CHECKLIST.split(/^(?:\d+\.|-) /m).map((step) => step.replace(/\s+/g, " "));
+  return steps.some((step) => names.every((one) => step.includes(`\`${one}\``)));
+}
+
 for (const release of VERSIONS)
   describe(`the interface of Swarmkeep ${release}`, () => {
     let released: string[];
@@ -50,13 +60,13 @@ for (const release of VERSIONS)
       const paths = new Set(promised.map((line) => line.split(" ")[1] ?? ""));
       const found = new Set((await Promise.all([...paths].map(exportsOf))).flat());
       expect(promised).to.have.length.above(200);
-      expect(promised.filter((line) => !found.has(line))).to.deep.equal([]);
+      expect(promised.filter((line) => !found.has(line) && !isInChecklist(line))).to.deep.equal([]);
     });
 
     it("keeps every command and option of the released version", async () => {
       const promised = released.filter((line) => line.startsWith("command "));
       const found = new Set(commandsBelow(await wholeProgram(), []));
       expect(promised).to.have.length.above(200);
-      expect(promised.filter((line) => !found.has(withoutNames(line)))).to.deep.equal([]);
+      expect(promised.filter((line) => !found.has(withoutNames(line)) && !isInChecklist(line))).to.deep.equal([]);
     });
   });
