@@ -57,6 +57,9 @@ library DeviceMessages {
     /// @dev Maximum difference between two correct clocks, in seconds.
     uint256 private constant CLOCK_SKEW = 60;
 
+    /// @dev Bytes of `geo:` and of `grp:`.
+    uint256 private constant SCOPE_PREFIX_LENGTH = 4;
+
     /// @dev Major types of CBOR (RFC 8949, section 3.1).
     uint8 private constant UNSIGNED = 0x00;
     uint8 private constant BYTES = 0x40;
@@ -94,9 +97,70 @@ library DeviceMessages {
         string memory scope,
         Message calldata message
     ) internal view returns (uint64 device) {
+        _requireEqual(message.certificate.scope, scope);
+        return _verifyMessage(anchor, message);
+    }
+
+    /// @notice Like {verify}, but also accepts a scope below `scope`: a deeper group, or a smaller area.
+    /// @return device Index of the signer.
+    function verifyWithin(
+        ITrustAnchor anchor,
+        string memory scope,
+        Message calldata message
+    ) internal view returns (uint64 device) {
+        _requireWithin(message.certificate.scope, scope);
+        return _verifyMessage(anchor, message);
+    }
+
+    /// @notice Reverts unless the group keys in office signed `certificate`, it is valid now and has this scope, and
+    /// its device is neither revoked nor held by its registrar. Certificates are public: this authenticates no sender.
+    /// @param anchor The trust anchor of the mesh's contracts in use. No other one is trusted.
+    function verifyCertificate(
+        ITrustAnchor anchor,
+        string memory scope,
+        Certificate calldata certificate
+    ) internal view {
+        _requireEqual(certificate.scope, scope);
+        _verifyCertificate(anchor, certificate);
+    }
+
+    /// @notice Like {verifyCertificate}, but also accepts a scope below `scope`: a deeper group, or a smaller area.
+    function verifyCertificateWithin(
+        ITrustAnchor anchor,
+        string memory scope,
+        Certificate calldata certificate
+    ) internal view {
+        _requireWithin(certificate.scope, scope);
+        _verifyCertificate(anchor, certificate);
+    }
+
+    /// @notice The audience of messages for this contract (CAIP-10): `eip155:`, the chain id, `:`, and the address with
+    /// the checksum of EIP-55.
+    function audience() internal view returns (string memory) {
+        return CAIP10.local(address(this));
+    }
+
+    function _requireEqual(string calldata found, string memory required) private pure {
+        if (keccak256(bytes(found)) != keccak256(bytes(required))) revert CertificateOutOfScope(found, required);
+    }
+
+    /// @dev The rule of `Scope.contains`, which takes only calldata. The swarm signs only valid scopes, so of all invalid
+    /// values of `required` only a bare `geo:` or `grp:`, or its beginning, could match.
+    function _requireWithin(string calldata found, string memory required) private pure {
+        bytes calldata text = bytes(found);
+        uint256 length = bytes(required).length;
+        bool isWithin =
+            length > SCOPE_PREFIX_LENGTH &&
+                length <= text.length &&
+                keccak256(text[:length]) == keccak256(bytes(required)) &&
+                (length == text.length || bytes4(text) == "geo:" || text[length] == "/");
+        if (!isWithin) revert CertificateOutOfScope(found, required);
+    }
+
+    function _verifyMessage(ITrustAnchor anchor, Message calldata message) private view returns (uint64 device) {
         Certificate calldata certificate = message.certificate;
         device = certificate.device;
-        bytes32 domain = _verifyCertificate(anchor, scope, certificate);
+        bytes32 domain = _verifyCertificate(anchor, certificate);
 
         uint256 signedAt = message.signedAt;
         bool isInValidity = signedAt + CLOCK_SKEW >= certificate.notBefore && signedAt < certificate.expires;
@@ -109,32 +173,11 @@ library DeviceMessages {
         }
     }
 
-    /// @notice Reverts unless the group keys in office signed `certificate`, it is valid now and has this scope, and
-    /// its device is neither revoked nor held by its registrar. Certificates are public: this authenticates no sender.
-    /// @param anchor The trust anchor of the mesh's contracts in use. No other one is trusted.
-    function verifyCertificate(
-        ITrustAnchor anchor,
-        string memory scope,
-        Certificate calldata certificate
-    ) internal view {
-        _verifyCertificate(anchor, scope, certificate);
-    }
-
-    /// @notice The audience of messages for this contract (CAIP-10): `eip155:`, the chain id, `:`, and the address with
-    /// the checksum of EIP-55.
-    function audience() internal view returns (string memory) {
-        return CAIP10.local(address(this));
-    }
-
     /// @return domain The external_aad of the mesh's signed objects.
     function _verifyCertificate(
         ITrustAnchor anchor,
-        string memory scope,
         Certificate calldata certificate
     ) private view returns (bytes32 domain) {
-        if (keccak256(bytes(certificate.scope)) != keccak256(bytes(scope))) {
-            revert CertificateOutOfScope(certificate.scope, scope);
-        }
         if (block.timestamp < certificate.notBefore || block.timestamp >= certificate.expires) {
             revert CertificateNotInForce(certificate.notBefore, certificate.expires);
         }

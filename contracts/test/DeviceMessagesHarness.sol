@@ -24,6 +24,13 @@ contract DeviceMessagesHarness {
         return DeviceMessages.verify(ITrustAnchor(address(this)), scope, message);
     }
 
+    function verifyWithin(
+        string calldata scope,
+        DeviceMessages.Message calldata message
+    ) external view returns (uint64) {
+        return DeviceMessages.verifyWithin(ITrustAnchor(address(this)), scope, message);
+    }
+
     function revocations() external view returns (address) {
         return address(this);
     }

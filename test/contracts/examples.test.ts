@@ -43,6 +43,12 @@ contract Certificates {
     function check(ITrustAnchor anchor, string calldata scope, DeviceMessages.Certificate calldata given) external view {
         DeviceMessages.verifyCertificate(anchor, scope, given);
     }
+    function checkWithin(ITrustAnchor anchor, string calldata scope, DeviceMessages.Certificate calldata given) external view {
+        DeviceMessages.verifyCertificateWithin(anchor, scope, given);
+    }
+    function readWithin(ITrustAnchor anchor, string calldata scope, DeviceMessages.Message calldata given) external view returns (uint64) {
+        return DeviceMessages.verifyWithin(anchor, scope, given);
+    }
 }`;
 
 interface Output {
@@ -254,6 +260,46 @@ describe("the example contract for readings of devices", () => {
     await check(given);
     for (const change of [{ device: 261 }, { y: word(BigInt(given.y) + 2n) }]) {
       await expect(check({ ...given, ...change })).to.be.revertedWithCustomError(certificates, "DeviceNotCertified");
+    }
+  });
+
+  it("a contract that asks for a scope or those below it refuses wider ones, siblings and all under an invalid scope", async () => {
+    const { mesh, deploy, certify, sign } = await loadFixture(deployed);
+    const receiver = await deploy("Certificates");
+    const audience = contractAudience(mesh.chainId, await receiver.getAddress());
+    const calls = async (required: string, scope: string, secret = GROUP_SECRET) => {
+      const certificate = certify({ scope }, secret);
+      const message = messageArgument(await sign({ certificate, audience }));
+      return [
+        () => receiver.getFunction("checkWithin")(mesh.anchor, required, message.certificate),
+        () => receiver.getFunction("readWithin")(mesh.anchor, required, message),
+      ] as const;
+    };
+    for (const [required, scope] of [
+      ["grp:plant/doors", "grp:plant/doors"],
+      ["grp:plant/doors", "grp:plant/doors/north"],
+      ["geo:u33", "geo:u33d"],
+    ] as const) {
+      const [check, read] = await calls(required, scope);
+      await check();
+      expect(await read()).to.equal(260);
+    }
+    for (const [required, scope] of [
+      ["grp:plant/doors", "grp:plant"],
+      ["grp:plant/doors", "grp:plant/doors-old"],
+      ["grp:plant/doors", "grp:plant/lamps/north"],
+      ["grp:plant/", "grp:plant/doors"],
+      ["geo:u33d", "geo:u33"],
+      ["geo:u33", "grp:u33"],
+      ["geo:", "geo:u33"],
+      ["", "geo:u33"],
+    ] as const) {
+      for (const call of await calls(required, scope)) {
+        await expect(call()).to.be.revertedWithCustomError(receiver, "CertificateOutOfScope").withArgs(scope, required);
+      }
+    }
+    for (const call of await calls("grp:plant", "grp:plant/doors", secretOf(8n))) {
+      await expect(call()).to.be.revertedWithCustomError(receiver, "DeviceNotCertified");
     }
   });
 
