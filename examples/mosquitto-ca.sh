@@ -1,10 +1,11 @@
 #!/bin/sh
-# Usage: sh mosquitto-ca.sh ca.crt devices-ca.crt [SCOPE...]
+# Usage: sh mosquitto-ca.sh ca.crt devices-ca.crt SCOPE...
 # Copies a device's trust anchors, so that they accept no validator as a client, and only devices with exactly one of the
-# scopes, if any are given. mosquitto cannot check a subject, so each anchor gets name constraints in place of its own. A
-# throw-away key signs the copy, since OpenSSL applies an anchor's constraints but does not verify its signature. Needs
-# OpenSSL 3.
+# scopes. The word `all` in their place admits every device of the mesh. mosquitto cannot check a subject, so each anchor
+# gets name constraints in place of its own. A throw-away key signs the copy, since OpenSSL applies an anchor's constraints
+# but does not verify its signature. Needs OpenSSL 3.
 set -eu
+[ $# -ge 3 ] || { echo "name the admitted scopes after the two files, or give 'all' for every device of the mesh" >&2; exit 1; }
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT
 awk -v work="$work" '/BEGIN CERTIFICATE/ { n++ } n { print > (work "/" n ".crt") }' "$1"
@@ -12,6 +13,7 @@ mesh=$(openssl storeutl -noout -text -certs "$1" | sed -n 's/.*Subject:.*Swarmke
 [ ${#mesh} = 8 ] || { echo "$1 is not the ca.crt of one mesh: give the file that 'swarmkeep device run' writes" >&2; exit 1; }
 copy=$2
 shift 2
+[ "$*" != all ] || shift
 
 count=0 permitted='' subjects=''
 # Permits the subjects that begin with these attributes.

@@ -304,6 +304,9 @@ export function answeringFor(scope: string, anchors: string): (example: string) 
 export function prepareBroker(files: string, isOfMesh = true, scopes: readonly string[] = []): void {
   for (const name of ["mosquitto.acl", "mosquitto-ca.sh"])
     copyFileSync(new URL(`../../examples/${name}`, import.meta.url), join(files, name));
-  if (isOfMesh) execFileSync("sh", ["mosquitto-ca.sh", "ca.crt", "devices-ca.crt", ...scopes], { cwd: files });
+  if (isOfMesh)
+    execFileSync("sh", ["mosquitto-ca.sh", "ca.crt", "devices-ca.crt", ...(scopes.length === 0 ? ["all"] : scopes)], {
+      cwd: files,
+    });
   else copyFileSync(join(files, "ca.crt"), join(files, "devices-ca.crt"));
 }
