@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Command } from "commander";
 
 import { parseEndpoint } from "../base/net/endpoint.js";
+import { accepts } from "../base/net/port-probe.js";
 import { parseAddress } from "../ledger/address.js";
 import { createLogger } from "../base/runtime/log.js";
 import { limitYoungGeneration } from "../base/runtime/memory.js";
@@ -46,7 +47,7 @@ export function register(group: Command): void {
   group
     .command("status")
     .description("show the nodes of the ledger, and which of them vote")
-    .option("--check", "exit with a failure if the ledger has halted")
+    .option("--check", "exit with a failure if the ledger has halted, or too few votes are seen")
     .action(action(status));
   registerChanges(group);
   group
@@ -84,7 +85,9 @@ async function run(
   stopOnSignal(() => stopping.abort(), STOP_MILLISECONDS);
   let isAnnounced = false;
   const server =
-    options.listen === undefined ? undefined : await serveFreeSpace(options.listen, context.dataFolder("validator"));
+    options.listen === undefined
+      ? undefined
+      : await serveNodeState(options.listen, context.dataFolder("validator"), folder.settings.rpcPort);
   await runNode({
     folder,
     chainFile: options.chainFile,
@@ -99,15 +102,23 @@ async function run(
   }).finally(() => server?.close());
 }
 
-/** Serves the free space of the folder `chain` in `data`, since a node's unit shows it no other. */
-export async function serveFreeSpace(listen: string, data: string): Promise<{ close(): Promise<void> }> {
+/**
+ * Serves the free space of the folder `chain` in `data`, since a node's unit shows it no other, and the node's health.
+ * @param rpcPort is open only while the engines run, and after they have caught up
+ */
+export async function serveNodeState(
+  listen: string,
+  data: string,
+  rpcPort: number,
+): Promise<{ close(): Promise<void> }> {
   const [{ startSideServer }, { withFreeSpace }] = await Promise.all([
     import("../base/net/side-server.js"),
     import("../base/runtime/free-space.js"),
   ]);
   const none = { type: "text/plain; version=0.0.4", text: async () => "" };
   const metrics = withFreeSpace(none, "ledger node", { chain: join(data, "chain") });
-  return startSideServer({ ...parseEndpoint(listen), metrics, health: () => ({ ok: true }) });
+  const health = async (): Promise<{ ok: boolean }> => ({ ok: await accepts(`127.0.0.1:${rpcPort}`) });
+  return startSideServer({ ...parseEndpoint(listen), metrics, health });
 }
 
 async function statusOf(folder: NodeFolder) {

@@ -9,6 +9,7 @@ import { fromHex0x } from "../base/encoding/hex.js";
 import { MeshReader } from "../ledger/mesh-reader.js";
 import { Projection } from "../ledger/projection.js";
 import { SNAPSHOT_FILE } from "../ledger/snapshot.js";
+import type { FollowerHealth } from "../ledger/follower.js";
 import { StateFollower } from "../ledger/state-follower.js";
 import { parseListen } from "../base/net/endpoint.js";
 import { type RunningServer, startServer } from "../base/net/server.js";
@@ -100,9 +101,15 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
     const host = { folder, identity, listen: settings.listen, mesh, projection, clock, witnessed, log, atEnd, connect };
     const ipfs = settings.ipfs && ipfsKeys && { settings: settings.ipfs, keys: ipfsKeys };
     let hasCaughtUp = false;
+    /** Whether the step for the newest final block has succeeded, and whether the ledger answers. */
+    let [isHandled, isReadable] = [false, false];
     if (options.sidePort !== undefined) {
       const metrics = withFreeSpace({ type: METRICS_TYPE, text: async () => "" }, "holder", serverFolders(folder.path));
-      const side = await startSideServer({ port: options.sidePort, metrics, health: () => ({ ok: hasCaughtUp }) });
+      const side = await startSideServer({
+        port: options.sidePort,
+        metrics,
+        health: () => ({ ok: isHandled && isReadable }),
+      });
       atEnd(() => side.close());
     }
     const modules = [
@@ -157,7 +164,8 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
       }
     };
     const path = folder.file(SNAPSHOT_FILE);
-    const follower = new StateFollower({ source, places, mesh, projection, path, signal: abort.signal, log });
+    const onHealth = ({ ok }: FollowerHealth): void => void (isReadable = ok);
+    const follower = new StateFollower({ source, places, mesh, projection, path, signal: abort.signal, log, onHealth });
     const run = async (): Promise<void> => {
       for await (const batch of follower) {
         ledger.finalised = batch.through;
@@ -168,7 +176,9 @@ export async function startHolder(options: HolderOptions): Promise<RunningHolder
           await follow(batch.through);
           await mark.move(batch.through);
           await stepModules(modules, batch.through, log);
+          isHandled = true;
         } catch (error) {
+          isHandled = false;
           log.warn({ error }, "a step failed; trying again with the next block");
         }
       }

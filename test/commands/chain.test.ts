@@ -8,7 +8,7 @@ import { readChainFile, writeChainFile } from "../../src/chain/chain-file.js";
 import { openNodeFolder } from "../../src/chain/node-folder.js";
 import { expectComet } from "../../src/chain/node/comet.js";
 import { chainOf } from "../../src/chain/node/supervisor.js";
-import { serveFreeSpace } from "../../src/commands/chain.js";
+import { serveNodeState } from "../../src/commands/chain.js";
 import { omissionOf } from "../../src/commands/folders/roles.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
@@ -102,7 +102,7 @@ describe("the commands of a consortium's ledger", function () {
 
   it("report the free space of a node's folder at the address of --listen", async () => {
     const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
-    const server = await serveFreeSpace(listen, join(root, "a"));
+    const server = await serveNodeState(listen, join(root, "a"), 1);
     try {
       const text = await (await fetch(`http://${listen}/metrics`)).text();
       expect(text).to.match(/^swarmkeep_disk_free_bytes\{role="ledger node",folder="chain"\} \d+$/m);

@@ -32,6 +32,7 @@ import { initialiseHolder, openHolder } from "../../src/daemon/holder-folder.js"
 import { type Mesh } from "../contracts/mesh.js";
 import { makeRoot } from "../ca/core/fixtures.js";
 import { BATCH, withFleet } from "../contracts/shard-map-fixture.js";
+import { eventually } from "../e2e/waiting.js";
 import { Proxy } from "../ledger/support/proxy.js";
 import { type Served, serve } from "../ledger/support/serve.js";
 import { keysClient, newKey, startCustodians } from "../custody/client/custodian-servers.js";
@@ -227,6 +228,18 @@ describe("a gateway as a shard holder", () => {
       .then(() => take.callCount())
       .finally(() => take.restore());
     expect(calls).to.equal(3);
+  });
+
+  it("a holder is healthy only while it can read the ledger", async () => {
+    const answers = (status: number): Promise<unknown> =>
+      eventually(
+        `/health answers ${status}`,
+        async () => (await fetch(`http://127.0.0.1:${sidePort}/health`)).status === status || undefined,
+      );
+    await answers(200);
+    await proxy.stop();
+    await answers(503).finally(() => proxy.start());
+    await answers(200);
   });
 
   it("waits for an unavailable ledger when it starts", async () => {

@@ -134,7 +134,7 @@ export function ageFinding(label: string, age: number): Finding {
 export function nodeFindings({ ledgerNodes, mayFail = 0 }: Pick<MeshStatus, "ledgerNodes" | "mayFail">): Finding[] {
   if (ledgerNodes === undefined) return [];
   const words = describeNodes(ledgerNodes);
-  if (ledgerNodes.isHalted) return [problem("node", words, NODES_REMEDY)];
+  if (ledgerNodes.isHalted || ledgerNodes.voting < ledgerNodes.needed) return [problem("node", words, NODES_REMEDY)];
   const text = `${words}; ${Math.max(0, mayFail)} more of the validators and nodes may fail`;
   return [isComplete(ledgerNodes) ? ok("node", text) : warning("node", text, NODES_REMEDY)];
 }

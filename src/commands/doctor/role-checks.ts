@@ -93,22 +93,21 @@ async function checkValidator(path: string, isRunning: boolean): Promise<readonl
   ).readSettings(path);
   if (!isRunning) return [];
   if (!sidePort) {
-    const condition = (await reportsOf([endpoint])).get(endpoint)?.condition;
-    return condition === undefined ? [] : [conditionFinding(condition)];
+    const report = (await reportsOf([endpoint])).get(endpoint);
+    if (report === undefined) return [unanswered(`the validator does not answer at ${endpoint}`)];
+    return report.condition === undefined ? [] : [conditionFinding(report.condition)];
   }
   const limits = { maximumBytes: 65_536, milliseconds: TIMEOUT_MILLISECONDS };
   try {
     const { body } = await httpRequest(`http://127.0.0.1:${sidePort}/health`, limits);
     return healthFindings(v.readJson(v.anyObject, body, v.unexpected("/health")));
   } catch {
-    return [
-      warning(
-        "process",
-        `the validator does not serve /health on port ${sidePort}`,
-        "Read its log: it opens its ports when it has reached the ledger.",
-      ),
-    ];
+    return [unanswered(`the validator does not serve /health on port ${sidePort}`)];
   }
+}
+
+function unanswered(message: string): Finding {
+  return problem("process", message, "Read its log: it opens its ports when it has reached the ledger.");
 }
 
 export function healthFindings(health: Readonly<Record<string, unknown>>): Finding[] {

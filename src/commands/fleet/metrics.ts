@@ -16,22 +16,23 @@ import { withFleetAnswers } from "../../registrar/answers.js";
 /** Longest pause after a failed reading. After a reboot, the first one usually comes before the ledger node answers. */
 const RETRY_SECONDS = 30;
 
-export async function readMetrics(
+/** @returns the errors of the check of channel keys, which do not keep the other numbers from being read */
+export function readMetrics(
   registrar: RegistrarFolder,
   gauges: FleetMetrics,
   tallies?: KeptTallies,
-): Promise<void> {
-  await withFleetAnswers(
+): Promise<readonly unknown[]> {
+  return withFleetAnswers(
     registrar,
     async (answers) => {
-      gauges.readKeys(
-        await checkKeys(keyFolderOf(registrar)).catch((error: unknown) => ({
-          holdings: [],
-          shortages: [],
-          unread: [error],
-        })),
-      );
+      const keys = await checkKeys(keyFolderOf(registrar)).catch((error: unknown) => ({
+        holdings: [],
+        shortages: [],
+        unread: [error],
+      }));
+      gauges.readKeys(keys);
       await gauges.read(answers);
+      return keys.unread;
     },
     tallies,
   );
@@ -53,10 +54,8 @@ export function metricsTask(listen: string, intervalSeconds: number, clock: Cloc
     context.print({ url }, `metrics      ${url}`);
     const tallies = new KeptTallies(registrar.folder.path, registrar.mesh.meshId, "daemon");
     while (!signal.aborted) {
-      problem = await readMetrics(registrar, gauges, tallies).then(
-        () => undefined,
-        (error: unknown) => asSwarmkeepError(error).message,
-      );
+      const errors = await readMetrics(registrar, gauges, tallies).catch((error: unknown) => [error]);
+      problem = errors.length === 0 ? undefined : asSwarmkeepError(errors[0]).message;
       if (problem !== undefined) warn(context, problem);
       const seconds = problem === undefined ? intervalSeconds : Math.min(intervalSeconds, RETRY_SECONDS);
       await pause(1_000 * seconds, signal, clock);

@@ -25,6 +25,6 @@ export async function deadlineStatus(ledger: MeshLedger, ofDocuments: readonly D
   } catch (error) {
     // Report the failure instead of throwing: the rest of the status needs neither old blocks nor a validator.
     if (!(error instanceof LedgerError)) throw error;
-    return { endings: undefined, report: undefined, lines: [`deadline     unknown: ${error.message}`] };
+    return { endings: undefined, report: undefined, lines: [`deadline     unknown: ${error.message}`], failure: error };
   }
 }

@@ -11,8 +11,7 @@ export async function leftOutStatus(ledger: MeshLedger) {
       lines: found.map((one) => `LEFT OUT     ${one}. ${IF_STOLEN}`),
     };
   } catch (error) {
-    // The line of the deadlines, which need the same events, reports the failure.
     if (!(error instanceof LedgerError)) throw error;
-    return { report: undefined, lines: [] };
+    return { report: undefined, lines: [`left out     unknown: ${error.message}`], failure: error };
   }
 }

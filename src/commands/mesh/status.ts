@@ -6,7 +6,13 @@ import { untilAborted } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
-import { describeStatus, expectSigning, meshStatus, failureOfMesh } from "../../operator/mesh/mesh-status.js";
+import {
+  type MeshStatus,
+  describeStatus,
+  expectSigning,
+  meshStatus,
+  failureOfMesh,
+} from "../../operator/mesh/mesh-status.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { meshFileOf } from "../shared/sessions.js";
 import { deadlineStatus } from "./deadlines.js";
@@ -33,7 +39,7 @@ export function registerStatus(group: Command): void {
     .option("--mesh <file>", "mesh.json; by default that of the data folder")
     .option(
       "--check",
-      "exit with a failure if too few validators are ready to sign, or a consortium's ledger has halted",
+      "exit with a failure if too few validators are ready to sign, a consortium's ledger has halted, or a part of the status is unknown",
     )
     .option("--wait <time>", "exit with a failure if the ledger and the validators have not answered by then")
     .action(action(status));
@@ -66,7 +72,7 @@ async function status(context: CommandContext, { check = false, wait, ...options
         first ? describeFailure(first, now) : "unknown",
       ),
     );
-    if (check) expectSigning(found);
+    if (check) expectChecked(found, [ending, leftOut]);
   };
   const mesh = await meshFileOf(context, options.mesh);
   const shown = withLedger(mesh, (ledger) => (check ? uplink.promptly(() => show(ledger)) : show(ledger)));
@@ -81,6 +87,15 @@ async function status(context: CommandContext, { check = false, wait, ...options
       details: { seconds },
     });
   });
+}
+
+/** @throws as `expectSigning`; the LedgerError of a part that could not be read */
+export function expectChecked(
+  found: MeshStatus,
+  parts: readonly { readonly failure?: LedgerError | undefined }[],
+): void {
+  expectSigning(found);
+  for (const { failure } of parts) if (failure !== undefined) throw failure;
 }
 
 /** The ledger has the validators' addresses, so nothing is known about them without it. */

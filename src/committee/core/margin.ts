@@ -69,10 +69,11 @@ export function describeNodes({ total, needed, voting, isHalted, missing }: Node
 export const NODES_REMEDY =
   "Run `swarmkeep chain status` beside a node. The operator of a missing node has to start `swarmkeep chain run`, or read its log.";
 
-/** @throws SwarmkeepError `ledger-halted` */
+/** @throws SwarmkeepError `ledger-halted`, also if too few votes are seen, as when no commit can be read */
 export function expectVotes(nodes: NodeCount | undefined): void {
-  if (nodes?.isHalted !== true) return;
-  throw new SwarmkeepError(`no block is decided: ${describeNodes(nodes)}`, {
+  if (nodes === undefined || (!nodes.isHalted && nodes.voting >= nodes.needed)) return;
+  const finding = nodes.isHalted ? "no block is decided" : "too few votes are seen";
+  throw new SwarmkeepError(`${finding}: ${describeNodes(nodes)}`, {
     kind: "network",
     code: "ledger-halted",
     advice: NODES_REMEDY,
