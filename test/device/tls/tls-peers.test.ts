@@ -28,9 +28,9 @@ import { RealClock } from "../tls-mesh.js";
 const [DOORS, VISITORS] = ["grp:local/doors", "grp:local/visitors"];
 const VISITOR = { scope: VISITORS, index: 7, commonName: "broker.example.com" };
 const UNNAMED = [
-  ...[null, "", "doors", "broker.example.com", 7, NaN, [], {}, [[]], [DOORS, undefined], { scopes: [DOORS] }],
-  ...[{ scope: "" }, { device: NaN }, { device: "7" }, { host: "" }, { scope: DOORS, device: undefined }],
-] as ExpectedPeers[];
+  [null, "", "doors", "broker.example.com", 7, NaN, [], {}, [[]], [DOORS, undefined], { scopes: [DOORS] }],
+  [{ scope: "" }, { device: NaN }, { device: "7" }, { host: "" }, { scope: DOORS, device: undefined }],
+].flat() as ExpectedPeers[];
 
 describe("the expected peers of DeviceTls", () => {
   let mesh: TestMesh;
