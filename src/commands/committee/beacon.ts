@@ -36,7 +36,7 @@ export function register(group: Command): void {
     .option("--file <file>", "a chain written by an earlier run; - is the standard input")
     .option(
       "--group-key <hex...>",
-      "expected group keys, 48 bytes each, in the order of their generations; by default those of the file or the ledger",
+      "expected group keys, 48 bytes each, in the order of their generations; required with --file",
     )
     .option("--out <file>", "write the chain to this file, to verify it without the ledger")
     .action(action<VerifyOptions>(verify));
@@ -60,16 +60,12 @@ async function verify(context: CommandContext, options: VerifyOptions): Promise<
     lastBeacon: last?.value ?? null,
     keys: keys.map(({ fromEpoch, blsKey }) => ({ fromEpoch, blsKey })),
   };
-  const isFileAlone = options.file !== undefined && options.groupKey === undefined;
-  const signer = isFileAlone
-    ? "the key in the file (compare it with a trust bundle, or give --group-key)"
-    : "the committee";
   context.print(
     facts,
     last === undefined
       ? "No beacon yet: the first one is made when the first epoch ends."
       : [
-          `${links.length} beacons, of epochs ${links[0]?.epoch} to ${last.epoch}: each is linked to the previous one and signed by ${signer}`,
+          `${links.length} beacons, of epochs ${links[0]?.epoch} to ${last.epoch}: each is linked to the previous one and signed by the committee`,
           `last beacon  ${bytesToHex(last.value)}`,
           ...keys.map(({ fromEpoch, blsKey }) => `group key    ${bytesToHex(blsKey)} from epoch ${fromEpoch} on`),
         ].join("\n"),
@@ -81,7 +77,7 @@ async function fromLedger(context: CommandContext, { mesh }: VerifyOptions): Pro
   return withLedger(file, async (ledger) => beaconChainOf(ledger, await readRotationHistory(ledger)));
 }
 
-async function fromFile(path: string, { mesh }: VerifyOptions): Promise<BeaconChain> {
+async function fromFile(path: string, { mesh, groupKey }: VerifyOptions): Promise<BeaconChain> {
   if (mesh !== undefined) {
     throw new SwarmkeepError("--file and --mesh exclude each other", {
       kind: "usage",
@@ -90,10 +86,17 @@ async function fromFile(path: string, { mesh }: VerifyOptions): Promise<BeaconCh
     });
   }
   const chain = parseBeaconChain(text(await readInput(path, MAXIMUM_FILE)));
-  if (chain.links.length > 0) return chain;
-  throw new SwarmkeepError("the file contains no beacon", {
-    kind: "refused",
-    code: "no-beacon",
-    advice: "Write it again with --out after the first epoch has ended.",
+  if (chain.links.length === 0) {
+    throw new SwarmkeepError("the file contains no beacon", {
+      kind: "refused",
+      code: "no-beacon",
+      advice: "Write it again with --out after the first epoch has ended.",
+    });
+  }
+  if (groupKey !== undefined) return chain;
+  throw new SwarmkeepError("--file needs --group-key, since anyone can write a file that is signed by its own keys", {
+    kind: "usage",
+    code: "option-missing",
+    advice: "Give the group keys of a trust bundle, in order of generation: swarmkeep cert show <bundle>.",
   });
 }

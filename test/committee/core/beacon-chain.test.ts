@@ -1,3 +1,7 @@
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { nobleBls } from "../../../src/base/crypto/bls.js";
@@ -13,6 +17,8 @@ import {
 } from "../../../src/committee/core/beacon-chain.js";
 import { domainSeparator, statementDigest } from "../../../src/base/statements/eip712.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
+import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { swarmkeepInProcess } from "../../cli/in-process.js";
 
 const filled = (length: number, value: number): Uint8Array => new Uint8Array(length).fill(value);
 const [OLD, NEW] = [filled(32, 7), filled(32, 8)];
@@ -151,5 +157,24 @@ describe("the chain of beacons", () => {
       }
       if (run < 30) expect(() => verifyBeaconChain(parsed, blstBls)).to.throw(SwarmkeepError, "is invalid");
     }
+  });
+});
+
+describe("`beacon verify --file`", () => {
+  after(removeScratchFolders);
+
+  it("a file of beacons passes only under group keys that the user names, never under its own", async () => {
+    const file = join(await scratchFolder(), "beacons.json");
+    await writeFile(file, formatBeaconChain(chain));
+    const verify = (...secrets: Uint8Array[]) => {
+      const keys = secrets.flatMap((secret) => ["--group-key", bytesToHex(blstBls.publicKey(secret))]);
+      return swarmkeepInProcess(["beacon", "verify", "--file", file, ...keys]);
+    };
+    expect(await verify())
+      .to.include({ code: 2, stdout: "" })
+      .and.to.have.property("stderr")
+      .that.contains("--group-key");
+    expect((await verify(filled(32, 9))).stderr).to.contain("(wrong-key)");
+    expect((await verify(OLD, NEW)).stdout).to.contain("4 beacons");
   });
 });
