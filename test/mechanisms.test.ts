@@ -35,7 +35,7 @@ const RULES: readonly Rule[] = [
       "base/net/connection.ts": "sends on one verified socket, and reports whether an answer had begun",
       "base/net/tunnel.ts": "CONNECT returns a socket instead of an answer",
       "explorer/web/data.ts": "runs in a browser",
-      "explorer/web/judge-trust.ts": "runs in a browser",
+      "explorer/web/judge-evidence.ts": "runs in a browser",
       "explorer/views/api/page.tsx": "runs in a browser",
     },
   },

@@ -35,6 +35,13 @@ export interface IndexStatus {
   readonly resets: number;
 }
 
+/** Seconds without a block after which the ledger is at a standstill. */
+const STANDSTILL_SECONDS = 120;
+
+export function isAtStandstill({ now, status }: { readonly now: number; readonly status: IndexStatus }): boolean {
+  return status.phase === "live" && now - status.blockTime > STANDSTILL_SECONDS;
+}
+
 /** Notification for open pages. */
 export interface News {
   readonly status: IndexStatus;

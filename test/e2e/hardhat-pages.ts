@@ -29,8 +29,6 @@ export async function visit(browser: Browser, link: string, look: (page: Page) =
 async function expectShown(page: Page, texts: Shown): Promise<void> {
   await eventually(`${page.url()} shows ${texts.join(", ")}`, async () => {
     await settled(page);
-    // On a busy machine, the page's own time limit can end a verification.
-    if (await page.locator("[data-verdict=no-verdict]").isVisible()) await page.reload();
     const found = await page.locator("main").innerText();
     for (const text of texts)
       expect(typeof text === "string" ? found.includes(text) : text.test(found), found).to.equal(true);

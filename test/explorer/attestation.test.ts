@@ -10,6 +10,8 @@ import { SOFTWARE } from "../../src/attestation/evidence/kinds/software.js";
 import { TPM2 } from "../../src/attestation/evidence/kinds/tpm2.js";
 import { encodePolicy, policyDigest } from "../../src/attestation/evidence/policy.js";
 import { AttestationReader } from "../../src/explorer/attestation-reader.js";
+import { attestationOf } from "../../src/explorer/views/attestation/server.js";
+import { StagedMesh, openStage } from "./staged.js";
 import { Database } from "../../src/explorer/database.js";
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
 import type { Page } from "../../src/explorer/lines.js";
@@ -145,6 +147,21 @@ describe("the explorer's attested devices", () => {
     const own = await Promise.all([7, 8, 9].map((index) => get<DeviceDetail>(`/devices/${index}`)));
     expect(own.map(({ attestation }) => attestation?.state)).to.deep.equal(["attested", "failed", "missing"]);
     expect(own[1]?.attestation?.record).to.deep.equal(failed);
+  });
+
+  it("a device counts as attested only while no later batch is unread", async () => {
+    const { context, database, close } = await openStage(new StagedMesh().found(1_700_000_000));
+    try {
+      database.exec("INSERT INTO attestationBatches VALUES (1, 1, 'root', 0, 1, 1, 'hash')");
+      const record = await world.record({ index: 7, issued: Math.floor(world.now) - 30 });
+      addRecords(database, nextUnread(database, 0) ?? expect.fail("no batch"), [record]);
+      const state = (): string | undefined => attestationOf({ ...context, now: () => world.now }, 7, 1)?.state;
+      expect(state()).to.equal("attested");
+      database.exec("INSERT INTO attestationBatches VALUES (2, 1, 'later', 0, 2, 2, 'hash')");
+      expect(state()).to.equal("unknown");
+    } finally {
+      close();
+    }
   });
 
   it("lists the records of one batch by their times, whatever their order in it", async () => {

@@ -1,30 +1,12 @@
-/** The pages in a browser, on a chain in this process: verification of certificates, and untrusted texts. */
+/** The pages in a browser, on a chain in this process: live updates, and untrusted texts. */
 import { fileURLToPath } from "node:url";
 
-import { ed25519 } from "@noble/curves/ed25519.js";
 import { expect } from "chai";
-import { getBytes } from "ethers";
 import { network } from "hardhat";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 
-import { certificatePayload, certificateToSign, encodeCertificate } from "../../src/ca/core/certificate.js";
-import { pem } from "../../src/base/encoding/pem.js";
-import { meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
-import { deviceCertificateToSign } from "../../src/ca/core/x509/x509-leaf.js";
-import { nobleBls } from "../../src/base/crypto/bls.js";
 import { type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
-import { COSE_ALG, KEY_TYPE } from "../../src/base/statements/cose.js";
-import { domainSeparator } from "../../src/base/statements/eip712.js";
-import {
-  GROUP_SECRET,
-  PARAMETERS,
-  type Mesh,
-  addressBytes,
-  officeOf,
-  openMesh,
-  registrationOf,
-  secretOf,
-} from "../contracts/mesh.js";
+import { PARAMETERS, type Mesh, officeOf, openMesh, registrationOf, secretOf } from "../contracts/mesh.js";
 import { eventually } from "../e2e/waiting.js";
 import { Proxy } from "../ledger/support/proxy.js";
 import { serve, type Served } from "../ledger/support/serve.js";
@@ -147,45 +129,6 @@ describe("the explorer's pages", () => {
     await mesh.ceremony.install(officeOf(mesh, 2n));
     await until(page, `${EPOCH_SHOWN} === 2`);
     expect(await page.evaluate("window.opened === true")).to.equal(true);
-    await page.close();
-  });
-
-  it("verify a certificate with the verifier's code: valid, expired, or not signed by this mesh", async () => {
-    const meshId = getBytes(mesh.meshId);
-    const verifyingContract = addressBytes(await mesh.anchor.getAddress());
-    const externalAad = domainSeparator({ chainId: 31337n, meshId, verifyingContract });
-    const now = Math.floor(Date.now() / 1000);
-    const fieldsFrom = (notBefore: number) => ({
-      notBefore,
-      expires: notBefore + 3_600,
-      serial: new Uint8Array(16).fill(7),
-      key: { type: KEY_TYPE.ed25519, bytes: ed25519.getPublicKey(new Uint8Array(32).fill(5)) },
-      scope: "grp:city",
-      generation: 1,
-      index: 3,
-      deviceClass: 0,
-    });
-    const make = (notBefore: number, secret: Uint8Array): Buffer => {
-      const payload = certificatePayload(fieldsFrom(notBefore));
-      const signature = nobleBls.sign(secret, certificateToSign(COSE_ALG.bls, externalAad, payload));
-      return Buffer.from(encodeCertificate(COSE_ALG.bls, payload, signature));
-    };
-    const authority = meshAuthority({ meshId, keys: { bls: GROUP_SECRET, ed25519: GROUP_SECRET }, crlUrl: undefined });
-    const standard = signedBySwarm(deviceCertificateToSign(fieldsFrom(now), [], authority), new Uint8Array(64));
-    const { page, complaints } = await open("/certificates");
-    for (const [bytes, verdict] of [
-      [make(now, GROUP_SECRET), "accepted"],
-      [make(now - 7_200, GROUP_SECRET), "expired"],
-      [make(now, secretOf(8n)), "bad-signature"],
-      [Buffer.from(pem("CERTIFICATE", standard)), "bad-signature"],
-      [Buffer.alloc(200_000, 0x9f), "unknown-object"],
-    ] as const) {
-      await page
-        .locator("input[type=file]")
-        .setInputFiles({ name: "file", mimeType: "application/octet-stream", buffer: bytes });
-      await page.waitForSelector(`[data-verdict="${verdict}"]`);
-    }
-    expect(complaints).to.deep.equal([]);
     await page.close();
   });
 });

@@ -94,6 +94,9 @@ describe("the picture of the swarm on the overview", () => {
     stage.set({});
     await link(page, /no quorum/).waitFor();
     await page.locator(".verdict-link.bad").waitFor();
+    await page.locator(".health.bad").scrollIntoViewIfNeeded();
+    expect(await page.title()).to.match(/^✕ Cannot sign/);
+    await picture(page, "health-bad");
   });
 
   it("marks no renewal when the validators' record becomes unavailable", async () => {

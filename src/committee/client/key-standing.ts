@@ -12,7 +12,7 @@ export interface KeyStanding {
   readonly beneficiary: string | undefined;
 }
 
-export async function keyStanding(ledger: MeshLedger): Promise<KeyStanding> {
+export async function keyStanding(ledger: Pick<MeshLedger, "contracts" | "release">): Promise<KeyStanding> {
   const { groupKeys, anchor } = ledger.contracts;
   if (!RELEASES[await ledger.release()].disablesKeys || !(await groupKeys.areKeysDisabled())) {
     return { areStolen: false, beneficiary: undefined };

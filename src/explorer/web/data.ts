@@ -2,7 +2,7 @@
  * Requests data from the server and updates it after notifications. Pages show the previous data until the new answer
  * arrives.
  */
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 
 import { keyHeaders } from "./access-key.js";
@@ -46,7 +46,7 @@ export async function ask<T>(path: string, body?: unknown, stop?: AbortSignal): 
   }
   const answer = (await response.json().catch(() => undefined)) as
     T | { error: { code: string; message: string; advice: string } } | undefined;
-  if (response.ok) return answer as T;
+  if (response.ok && answer !== undefined) return answer as T;
   const { code, message, advice } = (answer as { error: ApiError } | undefined)?.error ?? AWAY;
   throw new ApiError(code, message, advice);
 }
@@ -55,6 +55,8 @@ export async function ask<T>(path: string, body?: unknown, stop?: AbortSignal): 
 export const status = signal<IndexStatus | undefined>(undefined);
 /** Time at which the connection to the server was lost, seconds since 1970; undefined while it is open. */
 export const serverAway = signal<number | undefined>(undefined);
+/** Whether the page gets news of the ledger, so that its data is current. */
+export const isLive = computed(() => serverAway.value === undefined && status.value?.phase === "live");
 /** Names of the available views. */
 export const presentViews = signal<ReadonlySet<string> | undefined>(undefined);
 /** Whether the explorer reads the artifacts of a Hardhat project. */
@@ -115,6 +117,8 @@ function askViews(): void {
 export interface Loaded<T> {
   readonly value: T | undefined;
   readonly error: ApiError | undefined;
+  /** Whether the running request has had no answer for long. */
+  readonly isLate?: boolean;
 }
 
 /** Notifications after which a page requests its data again. */
@@ -122,6 +126,8 @@ export type Freshness = "blocks" | "events" | "never";
 
 /** Minimum interval between requests. */
 const PAUSE_MILLISECONDS = 700;
+/** Time after which the previous answer counts as outdated. The request goes on, since an inventory can take longer. */
+const LATE_MILLISECONDS = 10_000;
 
 /**
  * The server's answer at `path`, updated after notifications; undefined before the first answer. Notifications during a
@@ -131,6 +137,7 @@ export function useData<T>(path: string | undefined, freshness: Freshness = "eve
   const known = useRef(memory()).current;
   const [value, setValue] = useState<{ path: string; value: T } | undefined>();
   const [error, setError] = useState<{ path: string; error: ApiError } | undefined>();
+  const [isLate, setLate] = useState(false);
   const askAgain = useRef(() => {});
   useEffect(() => {
     if (path === undefined) return;
@@ -143,6 +150,7 @@ export function useData<T>(path: string | undefined, freshness: Freshness = "eve
       isAsking = true;
       while (isOld && !stop.signal.aborted) {
         isOld = false;
+        const late = setTimeout(() => setLate(true), LATE_MILLISECONDS);
         try {
           const found = await ask<T>(path, undefined, stop.signal);
           known.set(path, found);
@@ -151,6 +159,8 @@ export function useData<T>(path: string | undefined, freshness: Freshness = "eve
         } catch (failure) {
           if (failure instanceof ApiError) setError({ path, error: failure });
         }
+        clearTimeout(late);
+        setLate(false);
       }
       isAsking = false;
     };
@@ -165,6 +175,7 @@ export function useData<T>(path: string | undefined, freshness: Freshness = "eve
   return {
     value: value?.path === path ? value?.value : path === undefined ? undefined : (known.get(path) as T | undefined),
     error: error?.path === path ? error?.error : undefined,
+    isLate,
   };
 }
 

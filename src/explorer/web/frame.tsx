@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 
 import { GROUPS } from "../manifest.js";
 import type { IndexStatus } from "../status.js";
-import { presentViews, serverAway, status } from "./data.js";
+import { isLive, presentViews, serverAway, status } from "./data.js";
 import { capital, count, short, span } from "./format.js";
 import { returnToScroll, usePageLocation } from "./navigation.js";
 import { Empty, Failed, Loading, Time, Marked } from "./parts.js";
@@ -61,7 +61,7 @@ export function Frame(): JSX.Element {
       </header>
       <div class="body">
         <Menu current={match} isOpen={isMenuOpen} />
-        <main id="main" ref={main} tabIndex={-1}>
+        <main id="main" ref={main} class={isLive.value ? undefined : "unconfirmed"} tabIndex={-1}>
           <StatusBar />
           <View match={match} />
         </main>

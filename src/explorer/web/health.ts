@@ -2,7 +2,7 @@
 import { signal } from "@preact/signals";
 
 import type { Health } from "../views/overview/view.js";
-import { ask, blocks, serverAway } from "./data.js";
+import { ask, blocks, serverAway, status } from "./data.js";
 import { now } from "./settings.js";
 import { onChange } from "./signal.js";
 
@@ -42,7 +42,7 @@ export function keepHealth(): void {
 
 export interface KnownHealth {
   readonly health: Health;
-  /** Whether the node or the explorer's server has become unavailable since this health was determined. */
+  /** Whether the node or the explorer's server has become unavailable, or the index is behind. */
   readonly isStale: boolean;
   /**
    * Text that says what happens while the node is unavailable; undefined if the explorer's server itself is
@@ -58,9 +58,10 @@ export function useHealth(): KnownHealth | undefined {
   const time = now.value;
   if (answer === undefined) return undefined;
   const { health, received } = answer;
+  const isBehind = status.value?.phase === "indexing";
   return {
     health,
-    isStale: awaySince !== undefined || health.next !== undefined || time - received > OUTDATED_SECONDS,
+    isStale: awaySince !== undefined || isBehind || health.next !== undefined || time - received > OUTDATED_SECONDS,
     next: awaySince === undefined ? health.next : undefined,
   };
 }

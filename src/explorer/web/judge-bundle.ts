@@ -10,14 +10,14 @@ import { TRANSITION_SECONDS } from "../../base/statements/cose.js";
 import { decodeBundle, rootsIn } from "../../ca/core/bundle.js";
 import { type TrustedBundle, nextBundle } from "../../ca/core/next-bundle.js";
 import { checkGeneration } from "../../committee/core/succession.js";
-import type { Trust } from "../views/certificates/view.js";
-import { CHECKS, type Mesh, expectRoot } from "./judge-trust.js";
+import type { Evidence } from "./judge-evidence.js";
+import { CHECKS, expectRoot } from "./judge-trust.js";
 import { type Facts, Trial } from "./trial.js";
 import type { Verdict } from "./verdict.js";
 
-export function judgeBundle(encoded: Uint8Array, trust: Trust, mesh: Mesh, time: number): Verdict {
+export function judgeBundle(encoded: Uint8Array, { standing, trust, mesh, time }: Evidence): Verdict {
   const bundle = decodeBundle(encoded);
-  const trial = new Trial();
+  const trial = new Trial(standing);
   const roots = rootsIn(encoded);
   const [first, current] = [roots[0] as X509Certificate, roots.at(-1) as X509Certificate];
   trial.try("Root", "its key matches this mesh's anchor", () =>

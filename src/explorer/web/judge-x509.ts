@@ -1,6 +1,6 @@
 /**
  * Verifies X.509 objects of a mesh: certificates of devices, servers, members, the mesh and its root, and revocation lists. The
- * type of a certificate is determined by its extensions; one without Swarmkeep's extensions can only be the root's.
+ * type of a certificate is determined by its extensions; of those without Swarmkeep's extensions, only the root's can be checked.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
@@ -20,24 +20,30 @@ import {
   decodeDeviceCertificate,
   decodeMemberCertificate,
 } from "../../ca/core/x509/x509-leaf.js";
-import { type MeshLeaf, decodeOriginal } from "../../ca/core/x509/twin-original.js";
+import { type MeshLeaf, decodeOriginal, isTwin, originalOf } from "../../ca/core/x509/twin-original.js";
 import { addressText } from "../../base/encoding/ip-address.js";
 import { meshLabel } from "../../base/encoding/x509/x509-names.js";
 import { GROUP_KEYS, readMeshFacts, verifyRootCertificate } from "../../base/encoding/x509/x509-root.js";
 import { when } from "../../base/statements/time.js";
 import { X509_OID } from "../../base/statements/x509.js";
-import type { Trust } from "../views/certificates/view.js";
-import { type Mesh, expectRoot, proofFor, tryGeneration, tryRevocation } from "./judge-trust.js";
+import { type Evidence, type Gather, proofFor } from "./judge-evidence.js";
+import { expectRoot, tryDevice, tryGeneration, tryNewestChange, tryProof } from "./judge-trust.js";
 import { type Facts, Trial } from "./trial.js";
-import type { Verdict } from "./verdict.js";
+import { type Verdict, undecided } from "./verdict.js";
 
-export async function judgeX509(encoded: Uint8Array, trust: Trust, mesh: Mesh, time: number): Promise<Verdict> {
-  const { extensions } = decodeX509Certificate(encoded, "certificate");
-  const has = (oid: Uint8Array): boolean => extensions.has(bytesToHex(oid));
-  if (has(derOid(X509_OID.device))) return judgeDevice(decodeDeviceCertificate(encoded), mesh, time);
-  if (has(derOid(X509_OID.member))) return judgeMember(decodeMemberCertificate(encoded), mesh, time);
-  if (has(derOid(X509_OID.server))) return judgeServer(decodeOriginal(encoded), mesh, time);
-  return has(GROUP_KEYS) ? judgeAuthority(encoded, trust, time) : judgeRoot(encoded, trust, time);
+export async function judgeX509(given: Uint8Array, gather: Gather): Promise<Verdict> {
+  const x509 = decodeX509Certificate(given, "certificate");
+  const hasIssuer = isTwin(x509);
+  const encoded = hasIssuer ? originalOf(x509) : given;
+  const has = (oid: Uint8Array): boolean => x509.extensions.has(bytesToHex(oid));
+  if (has(derOid(X509_OID.device))) return judgeDevice(decodeDeviceCertificate(encoded), hasIssuer, gather);
+  if (has(derOid(X509_OID.member))) return judgeMember(decodeMemberCertificate(encoded), hasIssuer, await gather());
+  if (has(derOid(X509_OID.server))) return judgeServer(decodeOriginal(encoded), hasIssuer, gather);
+  if (has(GROUP_KEYS)) return judgeAuthority(given, await gather());
+  if (equalBytes(x509.issuer, x509.subject)) return judgeRoot(given, await gather());
+  return undecided(
+    "Not checked. The ledger has no record of this certificate: it may be the P-256 issuer's, or of another authority.",
+  );
 }
 
 function x509Facts({ encoded, notBefore, notAfter }: X509Certificate): Facts {
@@ -49,33 +55,38 @@ function x509Facts({ encoded, notBefore, notAfter }: X509Certificate): Facts {
 }
 
 /**
- * Runs the checks that are common to certificates of devices, servers and members: mesh, keys, signature and validity.
+ * Begins with the checks that are common to certificates of devices, servers and members: mesh, keys, signature and
+ * validity.
+ * @param hasIssuer whether `leaf` is the original that a certificate of the P-256 issuer contains
  */
-function tryLeaf(
-  trial: Trial,
+function trialOfLeaf(
   leaf: Pick<DeviceCertificate, "x509" | "authority" | "generation" | "notBefore" | "expires">,
-  mesh: Mesh,
-  time: number,
-): void {
+  hasIssuer: boolean,
+  evidence: Evidence,
+): Trial {
+  const { standing, mesh, time } = evidence;
   const label = meshLabel(mesh.meshId);
-  trial.try("Encoding", "the encoding that the protocol requires", () => undefined);
+  const trial = new Trial(standing);
+  trial.pass("Encoding", "the encoding that the protocol requires");
   trial.try("Mesh", `${label}, this one`, () => {
     if (leaf.authority.label === label) return;
     throw new Refusal("wrong-mesh", `the certificate belongs to mesh ${leaf.authority.label}, not to ${label}`);
   });
-  const keys = tryGeneration(trial, leaf.generation, mesh, time);
+  const keys = tryGeneration(trial, leaf.generation, evidence);
   trial.try("Signature", "by the Ed25519 group key", () =>
     checkSignedBySwarm(leaf.x509, keys.ed25519, nobleSignatures, "certificate"),
   );
   trial.try("Time", "within the validity period", () => checkValidity(leaf, time));
+  if (hasIssuer) trial.open("P-256 signature", "the ledger does not have the issuer's certificate");
+  return trial;
 }
 
-async function judgeDevice(device: DeviceCertificate, mesh: Mesh, time: number): Promise<Verdict> {
+async function judgeDevice(device: DeviceCertificate, hasIssuer: boolean, gather: Gather): Promise<Verdict> {
   const { index, scope, generation, names, x509 } = device;
-  const trial = new Trial();
-  tryLeaf(trial, device, mesh, time);
-  tryRevocation(trial, await proofFor(index), index, mesh, time);
-  trial.open("Possession", "not proven by a file; a TLS handshake proves possession of the key");
+  const [evidence, proof] = await Promise.all([gather(index), proofFor(index)]);
+  const trial = trialOfLeaf(device, hasIssuer, evidence);
+  tryDevice(trial, index);
+  tryProof(trial, proof, index, evidence);
   const facts: Facts = [
     ["Device", String(index)],
     ["Scope", scope],
@@ -83,16 +94,21 @@ async function judgeDevice(device: DeviceCertificate, mesh: Mesh, time: number):
     ["Generation of the keys", String(generation)],
     ...x509Facts(x509),
   ];
-  const words = `Valid: signed by the committee, and device ${index} is not revoked.`;
+  const words = `Valid: signed by the committee, and device ${index} is not revoked. A file does not prove who sent it.`;
   return trial.verdict("X.509 certificate of a device", words, facts, index);
 }
 
-async function judgeServer({ holder, leaf, ...decoded }: MeshLeaf, mesh: Mesh, time: number): Promise<Verdict> {
+async function judgeServer(
+  { holder, leaf, ...decoded }: MeshLeaf,
+  hasIssuer: boolean,
+  gather: Gather,
+): Promise<Verdict> {
   if (holder.kind !== "server") throw new Refusal("wrong-kind", "the certificate is not that of a server");
-  const trial = new Trial();
-  tryLeaf(trial, { ...leaf, ...decoded }, mesh, time);
-  tryRevocation(trial, await proofFor(holder.index), holder.index, mesh, time);
-  trial.open("This serial", "not checked: only the revocation list for TLS software has single certificates");
+  const [evidence, proof] = await Promise.all([gather(holder.index), proofFor(holder.index)]);
+  const trial = trialOfLeaf({ ...leaf, ...decoded }, hasIssuer, evidence);
+  tryDevice(trial, holder.index);
+  tryProof(trial, proof, holder.index, evidence);
+  trial.open("This serial", "only a validator's CRL shows whether this single certificate is revoked");
   const facts: Facts = [
     ["Device", String(holder.index)],
     ["Names", [...leaf.names.dns, ...leaf.names.ip.map(addressText)].join(", ")],
@@ -100,15 +116,17 @@ async function judgeServer({ holder, leaf, ...decoded }: MeshLeaf, mesh: Mesh, t
     ["Generation of the keys", String(decoded.generation)],
     ...x509Facts(decoded.x509),
   ];
-  const words = "Signed by the committee. Check a validator's revocation list for its serial.";
-  return trial.verdict("X.509 certificate of a server", words, facts, holder.index);
+  return trial.verdict("X.509 certificate of a server", "Valid.", facts, holder.index);
 }
 
-function judgeMember(member: MemberCertificate, mesh: Mesh, time: number): Verdict {
+function judgeMember(member: MemberCertificate, hasIssuer: boolean, evidence: Evidence): Verdict {
   const { account, scope, generation, hosts, x509 } = member;
-  const trial = new Trial();
-  tryLeaf(trial, member, mesh, time);
-  trial.open("Office", "it was a member when the certificate was signed; see the overview for the current committee");
+  const trial = trialOfLeaf(member, hasIssuer, evidence);
+  trial.onLedger("Office", ({ committee, epoch }) => {
+    if (committee.includes(toHex0x(account))) trial.pass("Office", `a member in epoch ${epoch}`);
+    else
+      trial.fail("Office", { code: "outdated", message: `the validator has no seat in the current epoch, ${epoch}` });
+  });
   const facts: Facts = [
     ["Validator", toHex0x(account)],
     ["Scope", scope === "" ? "none" : scope],
@@ -116,30 +134,37 @@ function judgeMember(member: MemberCertificate, mesh: Mesh, time: number): Verdi
     ["Generation of the keys", String(generation)],
     ...x509Facts(x509),
   ];
-  return trial.verdict("X.509 certificate of a validator", "Valid: signed by the committee.", facts);
+  return trial.verdict(
+    "X.509 certificate of a validator",
+    "Valid: signed by the committee, of which it is a member.",
+    facts,
+  );
 }
 
 /**
  * Verifies the root's certificate for the group keys, and the mesh's own certificate, which has the same content and is
  * signed by the committee.
  */
-function judgeAuthority(encoded: Uint8Array, trust: Trust, time: number): Verdict {
+function judgeAuthority(encoded: Uint8Array, evidence: Evidence): Verdict {
+  const { standing, trust, time } = evidence;
   const x509 = decodeX509Certificate(encoded, "certificate");
   const { generation } = readMeshFacts(x509, "certificate");
-  const trial = new Trial();
+  const trial = new Trial(standing);
   const isSelfIssued = equalBytes(x509.issuer, x509.subject);
   const known = trust.generations.find((one) => one.generation === generation)?.crossCertificate?.der;
   const kind = isSelfIssued ? "X.509 certificate of the mesh" : "X.509 certificate of the group keys";
-  trial.try("Group keys", `generation ${generation}, certified by the root CA on the ledger`, () => {
+  tryGeneration(trial, generation, evidence);
+  trial.try("Root", "has certified these keys on the ledger", () => {
     if (known === undefined)
       throw new Refusal("generation-unknown", `the ledger has no certificate for the keys of generation ${generation}`);
   });
-  if (isSelfIssued)
+  if (known === undefined) trial.open("Content", "not checked");
+  else if (isSelfIssued)
     trial.try("Signature", "by the committee, with the content of the root's certificate", () => {
-      verifyAuthority(encoded, hexToBytes(known ?? ""), nobleSignatures);
+      verifyAuthority(encoded, hexToBytes(known), nobleSignatures);
     });
   else
-    trial.try("Ledger", "identical to the one published by the root CA", () => {
+    trial.try("Content", "identical to the one published by the root CA", () => {
       if (known === bytesToHex(encoded)) return;
       throw new Refusal("bad-signature", "it differs from the certificate on the ledger for this generation");
     });
@@ -147,9 +172,9 @@ function judgeAuthority(encoded: Uint8Array, trust: Trust, time: number): Verdic
   return trial.verdict(kind, "Valid, and belongs to this mesh.", x509Facts(x509));
 }
 
-function judgeRoot(encoded: Uint8Array, trust: Trust, time: number): Verdict {
+function judgeRoot(encoded: Uint8Array, { standing, trust, time }: Evidence): Verdict {
   const x509 = decodeX509Certificate(encoded, "certificate");
-  const trial = new Trial();
+  const trial = new Trial(standing, false);
   trial.try("Signature", "self-signed", () => void verifyRootCertificate(encoded, nobleSignatures));
   trial.try("Root", "its key matches this mesh's anchor", () => expectRoot(x509.key.bytes, trust));
   tryTime(trial, x509, time);
@@ -164,18 +189,20 @@ function tryTime(trial: Trial, { notBefore, notAfter }: X509Certificate, time: n
         "not-yet-valid",
         `the certificate is not valid before ${when(notBefore)}, and the current time is ${now}`,
       );
-    if (time > notAfter)
+    // This form of the comparison also refuses NaN.
+    if (!(time <= notAfter))
       throw new Refusal("expired", `the certificate expired at ${when(notAfter)}, and the current time is ${now}`);
   });
 }
 
-export function judgeCrl(encoded: Uint8Array, mesh: Mesh, time: number): Verdict {
+export function judgeCrl(encoded: Uint8Array, { standing, mesh, time }: Evidence): Verdict {
   const { number, base, thisUpdate, nextUpdate, entries } = decodeCrl(encoded);
-  const trial = new Trial();
-  trial.try("Signature and time", "by the Ed25519 group key, and current", () => {
+  const trial = new Trial(standing);
+  trial.try("Signature and time", "by the Ed25519 group key, and not expired", () => {
     const authority = meshAuthority({ meshId: mesh.meshId, keys: mesh.keys, crlUrl: undefined });
     verifyCrl(encoded, { authority, groupKey: mesh.keys.ed25519 }, time, nobleSignatures);
   });
+  tryNewestChange(trial, { number, issued: thisUpdate });
   const facts: Facts = [
     ["Number", String(number)],
     ["Kind", base === undefined ? "complete" : `changes since list ${base}`],

@@ -1,5 +1,5 @@
 /**
- * Verifies signed objects in a worker, with the same code as devices and verifiers (src/ca/core), under the keys on
+ * Verifies signed objects with the same code as devices and verifiers (src/ca/core), under the keys on
  * the ledger. Reports each check, and the reason for the first failure. X.509 is in judge-x509.ts.
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
@@ -19,8 +19,6 @@ import {
   checkNotRevoked,
   decodeDrlProof,
   decodeSignedDrlHead,
-  drlPosition,
-  isListed,
   verifyDrlHead,
 } from "../../ca/core/drl.js";
 import { decodeAnswer, decodePresentation } from "../../ca/core/presentation.js";
@@ -30,46 +28,44 @@ import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { decodeCrl } from "../../ca/core/x509/x509-crl.js";
 import { nobleBls } from "../../base/crypto/bls.js";
 import { COSE_ALG, KEY_TYPE } from "../../base/statements/cose.js";
-import { CHECKS, type Mesh, memory, meshOf, proofFor, tryGeneration, tryRevocation } from "./judge-trust.js";
+import { capital } from "../wording.js";
 import { judgeBundle } from "./judge-bundle.js";
+import { type Evidence, type Gather, Unanswered, evidenceAt, proofFor } from "./judge-evidence.js";
+import { CHECKS, memory, tryDevice, tryGeneration, tryNewestChange, tryProof } from "./judge-trust.js";
 import { judgeCrl, judgeX509 } from "./judge-x509.js";
-import { type Facts, Trial, capital, none } from "./trial.js";
-import type { Case, Verdict } from "./verdict.js";
+import { type Facts, Trial } from "./trial.js";
+import { type Case, type Verdict, refused, undecided } from "./verdict.js";
 
 const CLASSES = ["sensor", "actuator", "gateway"];
 
-self.addEventListener("message", ({ data }: MessageEvent<Case>) => {
-  void judge(data).then((verdict) => postMessage(verdict));
-});
-
-async function judge({ bytes, trust, time, index }: Case): Promise<Verdict> {
-  const encoded = hexToBytes(bytes);
+export async function judge({ bytes, time, index }: Case): Promise<Verdict> {
+  const gather: Gather = (device) => evidenceAt(time, device);
   try {
+    const encoded = hexToBytes(bytes);
     const decoded = decode(encoded);
     if (decoded === undefined) return unknown(encoded);
-    if (trust.generations.length === 0) return withoutKeys(decoded.kind);
-    const mesh = meshOf(trust);
     switch (decoded.kind) {
       case "certificate":
-        return await judgeCertificate(decoded.value, mesh, time);
+        return await judgeCertificate(decoded.value, gather);
       case "presentation":
-        return judgePresentation(encoded, mesh, time);
+        return await judgePresentation(encoded, gather);
       case "trust bundle":
-        return judgeBundle(encoded, trust, mesh, time);
+        return judgeBundle(encoded, await gather());
       case "revocation proof":
-        return judgeProof(decoded.value, mesh, time, index);
+        return judgeProof(decoded.value, await gather(index), index);
       case "revocation head":
-        return judgeHead(encoded, mesh, time);
+        return judgeHead(encoded, await gather());
       case "committee list":
-        return judgeList(encoded, decoded.value, mesh);
+        return judgeList(encoded, decoded.value, await gather());
       case "X.509 certificate":
-        return await judgeX509(encoded, trust, mesh, time);
+        return await judgeX509(encoded, gather);
       case "X.509 revocation list":
-        return judgeCrl(encoded, mesh, time);
+        return judgeCrl(encoded, await gather());
     }
   } catch (error) {
-    if (!(error instanceof Refusal)) return none("internal", `The check failed: ${String(error)}`);
-    return none(error.code, `${capital(error.message)}.`);
+    if (error instanceof Refusal) return refused(error.code, `${capital(error.message)}.`);
+    if (error instanceof Unanswered) return undecided(`Not checked. The mesh's keys are unknown: ${error.message}.`);
+    return undecided(`The check failed: ${String(error)}`);
   }
 }
 
@@ -112,28 +108,21 @@ const X509_START = 0x3082;
  */
 function unknown(encoded: Uint8Array): Verdict {
   if (((encoded[0] ?? 0) << 8) + (encoded[1] ?? 0) === X509_START) {
-    return none(
+    return refused(
       "unknown-object",
-      `These ${encoded.length} bytes start like X.509, but are not a certificate or revocation list of a mesh: they may be damaged or belong to another authority.`,
+      `These ${encoded.length} bytes start like X.509, but are not a certificate of a mesh or a revocation list under its group keys: they may be damaged, or of the P-256 issuer, the root or another authority.`,
     );
   }
   try {
     decodeCertificate(encoded);
   } catch (error) {
     const reason = error instanceof Refusal && encoded[0] === 0xd2 ? ` Error as a certificate: ${error.message}.` : "";
-    return none(
+    return refused(
       "unknown-object",
       `These ${encoded.length} bytes are not a certificate, presentation, bundle, proof, head, revocation list or committee list.${reason}`,
     );
   }
-  return none("unknown-object", "These bytes are not a known object.");
-}
-
-function withoutKeys(kind: string): Verdict {
-  return {
-    ...none("no-keys", `This is a ${kind}, but the mesh has no group keys yet, so it cannot be verified.`),
-    kind,
-  };
+  return refused("unknown-object", "These bytes are not a known object.");
 }
 
 function certificateFacts(certificate: CertificateFields & { readonly algorithm?: number }): Facts {
@@ -161,33 +150,31 @@ function headFacts({ number, issued, expires, words, blockNumber }: DrlHead): Fa
   ];
 }
 
-async function judgeCertificate(certificate: Certificate, mesh: Mesh, time: number): Promise<Verdict> {
-  const trial = new Trial();
-  trial.try("Encoding", "the encoding that the protocol requires", () => undefined);
-  const keys = tryGeneration(trial, certificate.generation, mesh, time);
+async function judgeCertificate(certificate: Certificate, gather: Gather): Promise<Verdict> {
+  const { index, generation } = certificate;
+  const [evidence, proof] = await Promise.all([gather(index), proofFor(index)]);
+  const { standing, mesh, time } = evidence;
+  const trial = new Trial(standing);
+  trial.pass("Encoding", "the encoding that the protocol requires");
+  const keys = tryGeneration(trial, generation, evidence);
   trial.try("Signature", "by the committee of this mesh, chain and contract", () =>
     checkCertificateSignature(certificate, { ...mesh, keys }, CHECKS),
   );
   trial.try("Time", "within the validity period", () => checkValidity(certificate, time));
-  const proof = await proofFor(certificate.index);
-  tryRevocation(trial, proof, certificate.index, mesh, time);
-  trial.open("Possession", "not proven by a file; the device has to answer a challenge");
-  const facts = certificateFacts(certificate);
-  return trial.verdict(
-    "certificate",
-    `Valid: signed by the committee, and device ${certificate.index} is not revoked.`,
-    facts,
-    certificate.index,
-  );
+  tryDevice(trial, index);
+  tryProof(trial, proof, index, evidence);
+  const words = `Valid: signed by the committee, and device ${index} is not revoked. A file does not prove who sent it.`;
+  return trial.verdict("certificate", words, certificateFacts(certificate), index);
 }
 
-function judgePresentation(encoded: Uint8Array, mesh: Mesh, time: number): Verdict {
+async function judgePresentation(encoded: Uint8Array, gather: Gather): Promise<Verdict> {
   const { certificate, drlProof, answer: encodedAnswer } = decodePresentation(encoded);
   const decoded = decodeCertificate(certificate);
   // Decode in the order of all verifiers, so that the first fault gives the same code.
   decodeDrlProof(drlProof);
   const answer = decodeAnswer(encodedAnswer);
-  const trial = new Trial();
+  const { standing, mesh, time } = await gather(decoded.index);
+  const trial = new Trial(standing);
   trial.try("Presentation", "certificate, revocation proof and answer belong together and are signed", () => {
     const { challenge, audience } = answer;
     const request = {
@@ -203,54 +190,58 @@ function judgePresentation(encoded: Uint8Array, mesh: Mesh, time: number): Verdi
     const result = verifyPresentation(request);
     if (!result.accepted) throw result.refusal;
   });
-  trial.open("Challenge", "compare it with the verifier's challenge, which is valid once");
+  tryDevice(trial, decoded.index);
+  trial.open("Challenge", "only the verifier that made it can tell an answer from a replay");
   const facts: Facts = [
     ["Challenge", bytesToHex(answer.challenge)],
     ["Audience", answer.audience === "" ? "not specified" : answer.audience],
     ...certificateFacts(decoded),
   ];
-  return trial.verdict("presentation", "Valid as the answer to the challenge that it contains.", facts, decoded.index);
+  return trial.verdict("presentation", "Valid.", facts, decoded.index);
 }
 
-function judgeProof(proof: DrlProof, mesh: Mesh, time: number, index: number | undefined): Verdict {
-  const trial = new Trial();
-  if (index === undefined)
-    trial.open("Device", "a proof does not contain its device: open the device's page to check it");
-  else trial.try("Device", `device ${index} is not in the list`, () => checkNotRevoked(proof, index));
-  trial.try("Head", "signed by the committee, and current", () => verifyDrlHead(proof, mesh, time, memory(), CHECKS));
-  const facts = headFacts(proof.head);
-  if (index !== undefined)
-    facts.push(["Revocation bit", isListed(proof.word, drlPosition(index).bit) ? "set: refused" : "not set"]);
-  return trial.verdict(
-    "revocation proof",
-    index === undefined ? "The head is signed by the committee and current." : `Valid: device ${index} is not revoked.`,
-    facts,
-    index,
+function judgeProof(proof: DrlProof, { standing, mesh, time }: Evidence, index: number | undefined): Verdict {
+  const trial = new Trial(standing);
+  trial.try("Head", "signed by the committee, and not expired", () =>
+    verifyDrlHead(proof, mesh, time, memory(), CHECKS),
   );
+  const facts = headFacts(proof.head);
+  if (index === undefined) trial.open("Device", "a proof does not name its device; verify it on the device's page");
+  else {
+    trial.try("List", `device ${index} is not in it`, () => checkNotRevoked(proof, index));
+    tryDevice(trial, index);
+  }
+  return trial.verdict("revocation proof", `Valid: device ${index} is not revoked.`, facts, index);
 }
 
-function judgeHead(encoded: Uint8Array, mesh: Mesh, time: number): Verdict {
+function judgeHead(encoded: Uint8Array, { standing, mesh, time }: Evidence): Verdict {
   const { head, bls, ed25519 } = decodeSignedDrlHead(encoded);
-  const trial = new Trial();
-  trial.try("BLS signature", "by the committee, and the head is current", () =>
+  const trial = new Trial(standing);
+  trial.try("BLS signature", "by the committee, and the head has not expired", () =>
     verifyDrlHead({ head, algorithm: COSE_ALG.bls, signature: bls }, mesh, time, memory(), CHECKS),
   );
-  if (ed25519 === null) trial.open("Ed25519 signature", "not available yet");
-  else
+  if (ed25519 !== null)
     trial.try("Ed25519 signature", "by the committee", () =>
       verifyDrlHead({ head, algorithm: COSE_ALG.eddsa, signature: ed25519 }, mesh, time, memory(), CHECKS),
     );
-  return trial.verdict("revocation head", "Valid and current.", headFacts(head));
+  tryNewestChange(trial, head);
+  const signatures = ed25519 === null ? "BLS12-381 only" : "BLS12-381 and Ed25519";
+  return trial.verdict("revocation head", "Valid and current.", [...headFacts(head), ["Signed with", signatures]]);
 }
 
-function judgeList(encoded: Uint8Array, list: CommitteeList, mesh: Mesh): Verdict {
-  const trial = new Trial();
+function judgeList(encoded: Uint8Array, list: CommitteeList, { standing, mesh }: Evidence): Verdict {
+  const trial = new Trial(standing);
   trial.try("Signature", "by the committee of this mesh", () => void verifyCommitteeList(encoded, mesh, nobleBls));
+  trial.onLedger("Office", ({ epoch }) => {
+    const message = `the list is of epoch ${list.epoch}, but the committee of epoch ${epoch} is in office`;
+    if (list.epoch === epoch) trial.pass("Office", `the committee of epoch ${epoch} is in office`);
+    else trial.fail("Office", { code: "outdated", message });
+  });
   const facts: Facts = [
     ["Epoch", String(list.epoch)],
     ["Generation of the keys", String(list.generation)],
     ["Issued", String(list.issued)],
     ["Members", String(list.members.length)],
   ];
-  return trial.verdict("committee list", "Valid: these were the members at its time.", facts);
+  return trial.verdict("committee list", "Valid: these members are in office.", facts);
 }

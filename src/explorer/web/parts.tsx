@@ -10,7 +10,7 @@ import type { Json } from "../json.js";
 import type { Source } from "../lines.js";
 import type { LinkKind, Sentence } from "../sentence.js";
 import { LATE_SECONDS, isOfSnapshot } from "../wording.js";
-import { type ApiError, ask, isService, labels, presentViews } from "./data.js";
+import { type ApiError, ask, isService, labels, presentViews, isLive } from "./data.js";
 import { capital, clock, count, short, span, words } from "./format.js";
 import { useHealth, warningIn } from "./health.js";
 import { now, zone } from "./settings.js";
@@ -243,11 +243,23 @@ export function Loaded<T>({
   what,
   children,
 }: {
-  of: { value: T | undefined; error: ApiError | undefined };
+  of: { value: T | undefined; error: ApiError | undefined; isLate?: boolean };
   what?: string;
   children: (value: T) => ComponentChildren;
 }): JSX.Element {
-  if (of.value !== undefined) return <>{children(of.value)}</>;
+  if (of.value !== undefined)
+    return (
+      <>
+        {(of.error === undefined && of.isLate !== true) || !isLive.value ? null : (
+          <p class="unconfirmed" role="status">
+            <Badge tone="warning">outdated</Badge>{" "}
+            {of.error === undefined ? "The update has had no answer yet" : `The update has failed: ${of.error.message}`}
+            .
+          </p>
+        )}
+        {children(of.value)}
+      </>
+    );
   if (of.error !== undefined) return <Failed error={of.error} />;
   return <Loading what={what ?? ""} />;
 }

@@ -3,15 +3,15 @@
  * for copying.
  */
 import type { JSX } from "preact";
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 
 import type { Proof } from "../views/revocation/view.js";
 import { useData } from "./data.js";
 import { count } from "./format.js";
-import { judge } from "./judging.js";
+import { type Subject, useVerdict } from "./judging.js";
+import { OutcomeBadge } from "./outcome.js";
 import { now } from "./settings.js";
 import { Badge, Copy, Countdown, Empty, Facts, From, Loaded } from "./parts.js";
-import type { Verdict } from "./verdict.js";
 
 /**
  * Shows a device's revocation proof, and the result of verifying it.
@@ -20,7 +20,13 @@ import type { Verdict } from "./verdict.js";
  */
 export function ProofBox({ index, isRefused }: { index: number; isRefused?: boolean }): JSX.Element {
   const proof = useData<Proof>(`/revocation/proofs/${index}`);
-  const [judged, setJudged] = useState<{ readonly bytes: string; readonly verdict: Verdict }>();
+  const [isAsked, setAsked] = useState(false);
+  const shown = proof.value?.proof;
+  const subject = useMemo<Subject | undefined>(
+    () => (isAsked && shown !== undefined ? { bytes: shown, index } : undefined),
+    [isAsked, shown, index],
+  );
+  const verdict = useVerdict(subject);
   if (proof.value === undefined && proof.error?.code === "not-found")
     return <Empty>A proof requires a head of the revocation list, and there is none on the ledger yet.</Empty>;
   return (
@@ -28,7 +34,7 @@ export function ProofBox({ index, isRefused }: { index: number; isRefused?: bool
       {({ head, proof: bytes, listed }) => (
         <>
           <p>
-            {listed ? <Badge tone="bad">refused</Badge> : <Badge tone="good">not listed</Badge>} A verifier only needs
+            {listed ? <Badge tone="bad">refused</Badge> : <Badge tone="note">not listed</Badge>} A verifier only needs
             these {bytes.length / 2} bytes: the device's word of the list, its Merkle path, and head{" "}
             {count(head.number)} with the committee's signature.
           </p>
@@ -46,17 +52,15 @@ export function ProofBox({ index, isRefused }: { index: number; isRefused?: bool
           />
           <div class="row">
             <Copy text={bytes} label="Copy the proof" />
-            <button
-              type="button"
-              class="small"
-              onClick={() =>
-                void judge({ bytes, index, time: Date.now() / 1000 }).then((verdict) => setJudged({ bytes, verdict }))
-              }
-            >
+            <button type="button" class="small" onClick={() => setAsked(true)}>
               Verify it here
             </button>
           </div>
-          {judged?.bytes === bytes ? <Outcome verdict={judged.verdict} /> : null}
+          {verdict === undefined ? null : (
+            <p role="status">
+              <OutcomeBadge verdict={verdict} /> {verdict.words}
+            </p>
+          )}
           <pre class="bytes" tabIndex={0} aria-label="Proof in hexadecimal">
             {bytes}
           </pre>
@@ -73,13 +77,5 @@ function Fresh({ until }: { until: number }): JSX.Element {
       {isOver ? <Badge tone="warning">expired</Badge> : "expires"} <Countdown to={until} />
       {isOver ? ": verifiers refuse it; a new one appears here with the next head" : null}
     </>
-  );
-}
-
-function Outcome({ verdict: { accepted, code, words } }: { verdict: Verdict }): JSX.Element {
-  return (
-    <p role="status">
-      <Badge tone={accepted ? "good" : "bad"}>{accepted ? "valid" : (code ?? "refused")}</Badge> {words}
-    </p>
   );
 }

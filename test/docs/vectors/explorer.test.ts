@@ -12,7 +12,7 @@ import { nobleSignatures } from "../../../src/base/encoding/signatures.js";
 import { rootsIn, verifyBundle } from "../../../src/ca/core/bundle.js";
 import { decodePresentation } from "../../../src/ca/core/presentation.js";
 import type { Trust } from "../../../src/explorer/views/certificates/view.js";
-import type { Case, Verdict } from "../../../src/explorer/web/verdict.js";
+import { FAULTS, STANDING, json, judgeWith } from "../../explorer/judged.js";
 import { BUNDLES, type BundleCase, PRESENTATIONS, expectResults } from "./file.js";
 import { NOBLE } from "./noble.js";
 
@@ -40,30 +40,24 @@ function ledgerOf({ bundle, rootFingerprint }: BundleCase): Trust {
 }
 
 describe("the vectors, in the explorer", () => {
-  const worker = new EventTarget();
-  let answer: (verdict: Verdict) => void;
-
-  before(async () => {
+  before(() => {
     mock.method(nobleBls, "verify", NOBLE.bls.verify);
     mock.method(nobleSignatures, "verifyEd25519", NOBLE.device.verifyEd25519);
     mock.method(nobleSignatures, "verifyP256", NOBLE.device.verifyP256);
-    Object.assign(globalThis, { self: worker, postMessage: (verdict: Verdict) => answer(verdict) });
-    // The worker's source has the types of a browser, which the tests' compiler settings lack.
-    await import(new URL("../../../src/explorer/web/judge.ts", import.meta.url).href);
   });
-  after(() => {
-    mock.restoreAll();
-    for (const name of ["self", "postMessage"]) Reflect.deleteProperty(globalThis, name);
-  });
+  after(() => mock.restoreAll());
+
+  /** The vectors have no verifier's challenge for the explorer, and its server has no revocation proof for them. */
+  const UNAVAILABLE = ["Challenge", "Revocation proof"];
 
   async function judge(object: Uint8Array, trust: Trust, time: number): Promise<string> {
-    const data: Case = { bytes: bytesToHex(object), trust, time };
-    const { accepted, code } = await new Promise<Verdict>((resolve) => {
-      answer = resolve;
-      worker.dispatchEvent(new MessageEvent("message", { data }));
-    });
+    const answers = { trust: json(trust), standing: json(STANDING), proofs: FAULTS["404"] };
+    const { code, checks } = await judgeWith(answers, object, time);
     // The explorer first has to find out which kind of object it was given.
-    return accepted ? "accepted" : code === "unknown-object" ? "malformed" : String(code);
+    if (code !== undefined) return code === "unknown-object" ? "malformed" : code;
+    const hasPassed =
+      checks.length > 0 && checks.every((one) => one.state === "passed" || UNAVAILABLE.includes(one.title));
+    return hasPassed ? "accepted" : "internal";
   }
 
   it("presentations", () => {
@@ -76,11 +70,9 @@ describe("the vectors, in the explorer", () => {
     const cases = PRESENTATIONS.filter(
       ({ name, now }) => now !== null && /^a (previous certificate|later generation)/.test(name),
     );
-    // The explorer's server has no revocation proof.
-    const server = mock.method(globalThis, "fetch", async () => new Response(null, { status: 404 }));
     return expectResults(cases, (one) =>
       judge(decodePresentation(one.presentation).certificate, ledgerOf(one), one.now as number),
-    ).finally(() => server.mock.restore());
+    );
   });
 
   it("bundles that are valid, under a ledger with their keys", () => {

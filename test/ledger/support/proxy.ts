@@ -19,7 +19,7 @@ type Asked = Call & { readonly id: number };
 export type Refusal =
   string | { readonly code: number; readonly message: string } | { readonly status: number; readonly body: string };
 
-/** Returns the false response for a request and its correct result. */
+/** Returns the false response for a request and its correct result. A promise delays the response. */
 export type Lie = (call: Call, result: unknown) => unknown;
 
 export class Proxy {
@@ -124,7 +124,7 @@ export class Proxy {
       body: JSON.stringify({ jsonrpc: "2.0", id, method, params }),
     });
     const answer = (await response.json()) as { result?: unknown };
-    if ("result" in answer) answer.result = this.lie({ method, params }, answer.result);
+    if ("result" in answer) answer.result = await this.lie({ method, params }, answer.result);
     return answer;
   }
 }

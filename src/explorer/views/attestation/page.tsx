@@ -5,7 +5,7 @@ import { count, plural, span } from "../../web/format.js";
 import { Badge, Card, Digest, Facts, Link, Loaded, Time, Title, Marked } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable } from "../../web/table.js";
-import { TONES } from "./parts.js";
+import { StateBadge } from "./parts.js";
 import type { AttestationTotals, BatchLine, FleetPolicyLine, RecordLine } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
@@ -23,7 +23,7 @@ function Policy({ line: { policy, isOfFleet } }: { line: RecordLine }): JSX.Elem
 const STATE: Column<RecordLine> = {
   title: "State",
   width: 0.9,
-  cell: ({ state }) => <Badge tone={TONES[state]}>{state}</Badge>,
+  cell: ({ state, isOfFleet }) => <StateBadge state={state} isOfFleet={isOfFleet} />,
 };
 const DEVICE: Column<RecordLine> = {
   title: "Device",
@@ -86,7 +86,10 @@ function Totals({ totals }: { totals: AttestationTotals }): JSX.Element {
     <>
       <Facts
         list={[
-          ["Attested", <Badge tone={attested > 0 ? "good" : "note"}>{plural(attested, "device")}</Badge>],
+          [
+            "Attested",
+            <Badge tone={attested > 0 && unread === 0 ? "good" : "note"}>{plural(attested, "device")}</Badge>,
+          ],
           ["Failed", <Badge tone={failed > 0 ? "bad" : "note"}>{plural(failed, "device")}</Badge>],
           ["Record expired", <Badge tone={expired > 0 ? "warning" : "note"}>{plural(expired, "device")}</Badge>],
         ]}

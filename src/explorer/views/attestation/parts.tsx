@@ -4,13 +4,24 @@ import type { JSX } from "preact";
 import { Badge, Card, Time } from "../../web/parts.js";
 import type { DeviceAttestation } from "./view.js";
 
-export const TONES = {
+const TONES = {
   attested: "good",
   failed: "bad",
   expired: "warning",
   missing: "warning",
   unknown: "note",
 } as const;
+
+/** Green needs the policy of the device's fleet: under any other, the device may have chosen what passes. */
+export function StateBadge({
+  state,
+  isOfFleet,
+}: {
+  state: DeviceAttestation["state"];
+  isOfFleet: boolean;
+}): JSX.Element {
+  return <Badge tone={state === "attested" && !isOfFleet ? "note" : TONES[state]}>{state}</Badge>;
+}
 
 function Verdict({ attestation: { state, record } }: { attestation: DeviceAttestation }): JSX.Element {
   if (record === undefined) {
@@ -20,6 +31,7 @@ function Verdict({ attestation: { state, record } }: { attestation: DeviceAttest
       <>Its fleet has a policy, and records are missing here. Start the explorer with --metrics to read them.</>
     );
   }
+  if (state === "unknown") return <>It passed its last known attestation, but later records are missing here.</>;
   if (state === "expired") {
     return (
       <>
@@ -48,7 +60,7 @@ export function AttestationCard({
       aside={record === undefined ? undefined : <a href={`/attestation/${index}`}>All its records</a>}
     >
       <p class="answer">
-        <Badge tone={TONES[state]}>{state}</Badge> <Verdict attestation={attestation} />
+        <StateBadge state={state} isOfFleet={record?.isOfFleet === true} /> <Verdict attestation={attestation} />
       </p>
       {record === undefined || record.isOfFleet ? null : (
         <p class="quiet">

@@ -70,7 +70,9 @@ export function attestationOf(context: ViewContext, index: number, fleetId: numb
   const isRequired = policy !== undefined;
   if (row !== undefined) {
     const record = recordLine(context, row);
-    return { state: record.state, isRequired, record };
+    // A later batch may have a failure.
+    const isDoubtful = record.state === "attested" && nextUnread(database, record.batch) !== undefined;
+    return { state: isDoubtful ? "unknown" : record.state, isRequired, record };
   }
   return isRequired ? { state: nextUnread(database, 0) === undefined ? "missing" : "unknown", isRequired } : undefined;
 }

@@ -3,7 +3,8 @@ import { useEffect, useRef, useState } from "preact/hooks";
 
 import { useData } from "../../web/data.js";
 import { capital, count } from "../../web/format.js";
-import { MAXIMUM_INPUT, hexOf, hexOfFile, judge } from "../../web/judging.js";
+import { MAXIMUM_INPUT, type Subject, hexOf, hexOfFile, useVerdict } from "../../web/judging.js";
+import { OutcomeBadge, TONES } from "../../web/outcome.js";
 import { Badge, Card, Facts, From, Hex, Link, Loaded, Loading, Time, Title, Marked } from "../../web/parts.js";
 import type { Check, Verdict } from "../../web/verdict.js";
 import type { Trust } from "./view.js";
@@ -31,28 +32,25 @@ export function Page(): JSX.Element {
 
 function Judging(): JSX.Element {
   const [text, setText] = useState("");
-  const [state, setState] = useState<{
-    readonly verdict?: Verdict;
-    readonly isWorking?: boolean;
-    readonly problem?: string;
-  }>({});
+  const [{ subject, problem }, setState] = useState<{ readonly subject?: Subject; readonly problem?: string }>({});
+  const verdict = useVerdict(subject);
   const [isOver, setOver] = useState(false);
   const input = useRef<HTMLInputElement>(null);
   const newest = useRef(0);
 
-  /** Only the result for the latest input is shown, even if that for an earlier one arrives later. */
+  /** Removes the verdict, and discards a file that is still being read. */
+  const clear = (): number => {
+    setState({});
+    return ++newest.current;
+  };
   const check = async (given: () => Promise<string | undefined>): Promise<void> => {
-    const mine = ++newest.current;
-    const show = (next: typeof state): void => {
-      if (mine === newest.current) setState(next);
-    };
-    show({ isWorking: true });
+    const mine = clear();
     try {
       const bytes = await given();
       if (bytes === undefined) throw new Error("The input is not hexadecimal, Base64 or PEM.");
-      show({ verdict: await judge({ bytes, time: Date.now() / 1000 }) });
+      if (mine === newest.current) setState({ subject: { bytes } });
     } catch (error) {
-      show({ problem: error instanceof Error ? error.message : String(error) });
+      if (mine === newest.current) setState({ problem: error instanceof Error ? error.message : String(error) });
     }
   };
   // A link can carry the object in its fragment, which browsers do not send to servers.
@@ -100,7 +98,10 @@ function Judging(): JSX.Element {
           spellcheck={false}
           maxLength={2 * MAXIMUM_INPUT}
           value={text}
-          onInput={(event) => setText(event.currentTarget.value)}
+          onInput={(event) => {
+            setText(event.currentTarget.value);
+            clear();
+          }}
           placeholder="d2844e…  or drop a file here"
         />
         <div class="row">
@@ -121,33 +122,38 @@ function Judging(): JSX.Element {
             class="sr"
             tabIndex={-1}
             aria-label="File to verify"
-            onChange={(event) => take(event.currentTarget.files?.[0])}
+            onChange={({ currentTarget }) => {
+              take(currentTarget.files?.[0]);
+              // Otherwise, choosing the same file again would raise no event.
+              currentTarget.value = "";
+            }}
           />
         </div>
       </div>
       <div aria-live="polite">
-        {state.isWorking === true ? <Loading what="the verdict" /> : null}
-        {state.problem === undefined ? null : (
+        {subject !== undefined && verdict === undefined ? <Loading what="the verdict" /> : null}
+        {problem === undefined ? null : (
           <p class="failed" role="alert">
-            {state.problem}
+            {problem}
           </p>
         )}
-        {state.verdict === undefined ? null : <Shown verdict={state.verdict} />}
+        {verdict === undefined ? null : <Shown verdict={verdict} />}
       </div>
     </Card>
   );
 }
 
+/** Names of facts that are times in seconds. */
+const TIMES = ["Valid from", "Expires", "Head issued", "Head expires", "Issued", "Next update"];
 const SIGNS = { passed: "✓", failed: "✕", open: "–" } as const;
 const SPOKEN = { passed: "passed", failed: "failed", open: "not checked" } as const;
 
 function Shown({ verdict }: { verdict: Verdict }): JSX.Element {
-  const { accepted, kind, words, code, advice, checks, facts, index, times } = verdict;
+  const { outcome, kind, words, code, advice, checks, facts, index } = verdict;
   return (
-    <div class={`verdict ${accepted ? "good" : "bad"}`} data-verdict={accepted ? "accepted" : (code ?? "refused")}>
+    <div class={`verdict ${TONES[outcome]}`} data-verdict={code ?? outcome}>
       <p class="answer">
-        <Badge tone={accepted ? "good" : "bad"}>{accepted ? "valid" : (code ?? "refused")}</Badge>{" "}
-        {kind === undefined ? "" : <strong>{capital(kind)}. </strong>}
+        <OutcomeBadge verdict={verdict} /> {kind === undefined ? "" : <strong>{capital(kind)}. </strong>}
         {words}{" "}
         {advice === undefined ? (
           ""
@@ -172,7 +178,7 @@ function Shown({ verdict }: { verdict: Verdict }): JSX.Element {
             <Link kind="device" value={value} />
           ) : name === "Validator" ? (
             <Link kind="validator" value={value} />
-          ) : times.includes(name) ? (
+          ) : TIMES.includes(name) ? (
             <Time at={Number(value)} />
           ) : (
             <span class="break">{value}</span>

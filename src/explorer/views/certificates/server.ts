@@ -8,11 +8,13 @@ import { g1FromEip2537 } from "../../../base/crypto/points.js";
 import { Chain } from "../../chain.js";
 import type { Database } from "../../database.js";
 import type { Args } from "../../json.js";
+import { DEVICE } from "../../parameters.js";
 import { type EventRow, argsOf, newest, newestAbout, numberOf, textOf, sourceOf } from "../../records.js";
 import { TrustAnchor__factory } from "../../../../typechain-types/factories/TrustAnchor__factory.js";
 import { ROOT_KEY, readRootKey } from "../../root-key.js";
 import { readMeta } from "../../schema.js";
 import type { ViewContext, ViewServer } from "../../view.js";
+import { standingOf } from "./standing.js";
 import { type GenerationKeys, type Trust, manifest } from "./view.js";
 
 /** Maximum number of generations of group keys to return. */
@@ -105,6 +107,14 @@ export const view: ViewServer = {
       about: "Public keys to verify certificates with: the root CA's, and the group keys with their certificates",
       asksNode: true,
       answer: (context) => trustOf(context),
+    },
+    {
+      path: "/standing",
+      about:
+        "The ledger as the node confirms it now: whether the group keys count, the committee, and whether a device is revoked or held",
+      parameters: { device: DEVICE },
+      asksNode: true,
+      answer: (context, query) => standingOf(context, query.optionalNumber("device")),
     },
   ],
 };

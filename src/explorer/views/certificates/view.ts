@@ -47,3 +47,18 @@ export interface Trust {
   /** Newest first; empty before the first committee. */
   readonly generations: readonly GenerationKeys[];
 }
+
+/** The present state of the ledger, as the node has just confirmed it. */
+export interface Standing {
+  /** The node's newest block, which the index has too. */
+  readonly block: number;
+  /** Whether the group keys in office still count. */
+  readonly keys: "in-force" | "stolen" | "dissolved";
+  readonly epoch: number;
+  /** Accounts of the members in office, with `0x` and in lower case. */
+  readonly committee: readonly string[];
+  /** The newest change of the revocation list, and the number of the first posted head that contains it. */
+  readonly change?: { readonly block: number; readonly time: number; readonly head?: number | undefined } | undefined;
+  /** Whether the device that was asked for is revoked or held. */
+  readonly isRefused?: boolean | undefined;
+}

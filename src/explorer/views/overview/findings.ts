@@ -3,6 +3,7 @@
  * bad.
  */
 import { marginOf } from "../../../committee/core/margin.js";
+import { isAtStandstill } from "../../status.js";
 import type { Schedule } from "../shards/view.js";
 import { endingFindings } from "./endings.js";
 import type { Facts, OfficeFacts } from "./facts.js";
@@ -25,8 +26,6 @@ import { recoveryFinding } from "./recovery.js";
 import type { Finding, Level, Seat } from "./view.js";
 import { LATE_SECONDS, capital, fleetNamed, isNobody, membersNamed, span } from "../../wording.js";
 
-/** Seconds without a block after which the ledger is at a standstill. */
-const STANDSTILL_SECONDS = 120;
 /** Seconds that a new mesh may take to generate its first group keys before that counts as a problem. */
 const FOUNDING_SECONDS = 3_600;
 
@@ -37,10 +36,6 @@ const FOUNDING_SECONDS = 3_600;
 export function overdueFrom({ postedEvery, head }: Facts, time: number): number {
   const due = time + 2 * postedEvery;
   return Math.min(due + LATE_SECONDS, Math.max(due, head?.expires ?? Infinity));
-}
-
-export function isAtStandstill({ now, status }: Facts): boolean {
-  return status.phase === "live" && now - status.blockTime > STANDSTILL_SECONDS;
 }
 
 /** Titles of the findings that can lead the health summary. */

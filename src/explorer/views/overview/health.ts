@@ -3,8 +3,9 @@
  * seen of each member. All pages and the API show this result.
  */
 import { marginOf } from "../../../committee/core/margin.js";
+import { isAtStandstill } from "../../status.js";
 import type { Facts } from "./facts.js";
-import { LEDGER, SIGNATURES, findingsOf, isAtStandstill, overdueFrom } from "./findings.js";
+import { LEDGER, SIGNATURES, findingsOf, overdueFrom } from "./findings.js";
 import { HANDOVER } from "./handover.js";
 import { seatsOf, spareOf } from "./members.js";
 import { NODES } from "./nodes.js";

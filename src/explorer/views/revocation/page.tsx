@@ -226,7 +226,10 @@ function Proofs(): JSX.Element {
           maxLength={13}
           required
           value={text}
-          onInput={(event) => setText(event.currentTarget.value)}
+          onInput={(event) => {
+            setText(event.currentTarget.value);
+            setIndex(undefined);
+          }}
         />
         <button type="submit">Create the proof</button>
       </form>

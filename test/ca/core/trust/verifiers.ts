@@ -25,7 +25,7 @@ import { isSameKeys, keysOf } from "../../../../src/committee/core/succession.js
 import { keepAuthority } from "../../../../src/device/certificates/x509-files.js";
 import type { DeviceStore } from "../../../../src/device/store.js";
 import { judgeBundle } from "../../../../src/explorer/web/judge-bundle.js";
-import { meshOf } from "../../../../src/explorer/web/judge-trust.js";
+import { meshOf } from "../../../../src/explorer/web/judge-evidence.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../../../cli/in-process.js";
 import { PASSPHRASE, makeDevice, openTestDevice } from "../../../device/device-fixture.js";
@@ -258,8 +258,9 @@ function explorerOf(mesh: ServedMesh): Verifier {
         ...(mesh.world.root !== mesh.world.first && { laterRoot: hex(sha256(mesh.world.root.certificate)) }),
         generations,
       };
-      const { accepted, code, words } = judgeBundle(bundle, trust, meshOf(trust), NOW);
-      if (!accepted) throw Object.assign(new Error(words), { code });
+      const standing = { block: 1, keys: "in-force", epoch: 1, committee: [] } as const;
+      const { outcome, code, words } = judgeBundle(bundle, { standing, trust, mesh: meshOf(trust), time: NOW });
+      if (outcome !== "accepted") throw Object.assign(new Error(words), { code });
     },
     recover: noOwner,
   };
