@@ -13,6 +13,7 @@ export interface Place {
 
 /** Causes of codes whose message is assembled at run time. */
 const PROBLEMS: Readonly<Record<string, string>> = {
+  "ledger-unconfirmed": "the node fails or has no new blocks, the index is behind, or the mesh has moved",
   "option-conflict": "the given options exclude each other",
   "account-closed": "the ACME account is deactivated, or the request uses a key that the account no longer has",
   "account-unknown": "the request names no valid ACME account",
