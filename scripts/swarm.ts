@@ -45,7 +45,7 @@ async function register(mesh: OpenMesh, district: string, size: number): Promise
   let devices: FleetDevice[] = [];
   for (let length = size; devices.length < size; length += size - devices.length) {
     const names = Array.from({ length }, (_, i) => nameOf(i));
-    devices = await mesh.addFleet(district, names, { scope: `grp:local/${district}`, ...TERMS });
+    devices = await mesh.addFleet(district, names, TERMS);
   }
   return devices;
 }

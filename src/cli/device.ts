@@ -13,8 +13,12 @@ export function register(group: Command): void {
       "provision, register and enrol a device on this machine, with the registrar of a context: by default that of `swarmkeep up`. Repeat the command after a failure",
     )
     .argument("<name>", "name of the device's new context")
-    .option("--scope <scope>", "scope of its certificate; by default the first one of the registrar's grants")
-    .option("--fleet <fleet>", "fleet to add it to; by default a new one")
+    .option("--scope <scope>", "scope of its certificate; by default its fleet's")
+    .option(
+      "--fleet <fleet>",
+      "fleet to add it to; by default the one that this command has founded, with the group `single` below the grant's",
+    )
+    .option("--allow-overlap", "found a fleet even if its --scope equals, contains or lies within another fleet's")
     .action(
       action<NewDeviceOptions>(async (context, options, name = "") => {
         const { newDevice } = await loaded("device new", () => import("../local/new-device.js"));

@@ -40,8 +40,11 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   "mesh root replace": [beside("token key-label root-key", "spare"), without("spare-passphrase-file", "spare")],
   "validator exit": [beside("former", "abandoned")],
   "validator withdraw": [beside("former", "abandoned")],
+  "device new": [beside("allow-overlap", "fleet")],
   "fleet init": [beside("copy-of", "scope indexes"), without("lifetime", "scope indexes")],
-  "fleet add": [without("column sheet encoding dry-run scope lifetime class lasting-name grant quota", "inventory")],
+  "fleet add": [
+    without("column sheet encoding dry-run scope allow-overlap lifetime class lasting-name grant quota", "inventory"),
+  ],
   "fleet provision": [
     harmless(without("sheet encoding", "inventory public-keys csr")),
     harmless(without("key-type", "identity-keys inventory")),

@@ -1,34 +1,62 @@
 /**
- * Finds fleets that a verifier cannot tell apart by scope. A device chooses the scope of each certificate within those
- * of its fleet, so a device of `grp:devices` can renew as `grp:devices/plant`.
+ * Overlaps between the groups of fleets. Verifiers admit devices by scope, so a fleet within another's group passes as
+ * that one. Areas describe places, and may overlap.
  */
-import { scopeContains } from "../base/statements/scope.js";
+import { SwarmkeepError } from "../base/runtime/errors.js";
+import { isGroup, scopeContains, scopesOverlap } from "../base/statements/scope.js";
+import type { ScopedFleet } from "../ca/core/issuance-rules.js";
+import type { MeshLedger } from "../committee/client/ledger.js";
+import { readMeshState } from "../committee/client/mesh-state.js";
+import type { BatchFacts } from "./batch-folder.js";
+import { placeIn } from "./batch-places.js";
 
-const SHOWN = 3;
+const SHOWN = 5;
 
-export const AUTHORISE_BY_NAME =
-  "Let servers authorise these devices by name, and give each new fleet a sibling scope with --scope (docs/operate/gateway.md#admit-one-fleet).";
-
-type Fleets = ReadonlyMap<bigint, { readonly policy: { readonly scopes: readonly string[] } }>;
-
-/** Describes the fleets of any registrar whose scopes contain this fleet's, or lie within them; undefined if none does. */
-export function sharedScopes(fleets: Fleets, fleetId: bigint): string | undefined {
-  const own = fleets.get(fleetId)?.policy.scopes ?? [];
-  const found: string[] = [];
-  for (const [other, { policy }] of fleets) {
-    if (other === fleetId) continue;
-    const [first] = own.flatMap((one) => policy.scopes.flatMap((its) => overlapOf(fleetId, one, other, its) ?? []));
-    if (first !== undefined) found.push(first);
-  }
-  if (found.length === 0) return undefined;
-  const more = found.length > SHOWN ? [`${found.length - SHOWN} further fleets overlap likewise`] : [];
-  return [...found.slice(0, SHOWN), ...more].join("; ");
+interface Overlap {
+  /** One of the given scopes. */
+  readonly scope: string;
+  readonly fleetId: bigint;
+  /** The scope of that fleet which equals it, contains it or lies below it. */
+  readonly theirs: string;
 }
 
-function overlapOf(fleet: bigint, scope: string, other: bigint, otherScope: string): string | undefined {
-  if (scope === otherScope)
-    return `fleets ${fleet < other ? `${fleet} and ${other}` : `${other} and ${fleet}`} share the scope ${scope}, so their devices can pass as each other's`;
-  if (scopeContains(otherScope, scope)) return overlapOf(other, otherScope, fleet, scope);
-  if (!scopeContains(scope, otherScope)) return undefined;
-  return `the scope ${scope} of fleet ${fleet} contains ${otherScope} of fleet ${other}, so its devices can pass as that fleet's`;
+export function overlapsOf(fleets: Iterable<ScopedFleet>, scopes: readonly string[]): Overlap[] {
+  return [...fleets].flatMap(({ fleetId, policy }) =>
+    scopes
+      .filter(isGroup)
+      .flatMap((scope) =>
+        [...policy.scopes].filter((one) => scopesOverlap(one, scope)).map((theirs) => ({ scope, fleetId, theirs })),
+      ),
+  );
+}
+
+/**
+ * Checks the scopes of a new fleet against the fleets of all registrars. A fleet that is registered after this check
+ * takes the batch's indexes, so the contract refuses the batch.
+ * @param first the fleet's first batch, which the transaction of a killed command may have registered by now
+ * @throws SwarmkeepError `scope-overlap`
+ */
+export async function expectSeparateFleet(
+  ledger: MeshLedger,
+  scopes: readonly string[],
+  first: BatchFacts | undefined,
+): Promise<void> {
+  const { projection } = await readMeshState(ledger);
+  if (first !== undefined && placeIn(projection, first) !== undefined) return;
+  const overlaps = overlapsOf(projection.fleets.values(), scopes);
+  if (overlaps.length === 0) return;
+  const more = overlaps.length > SHOWN ? [`and ${overlaps.length - SHOWN} more`] : [];
+  const found = [...overlaps.slice(0, SHOWN).map(describe), ...more].join("; ");
+  throw new SwarmkeepError(`the new fleet would not be separate: ${found}`, {
+    kind: "refused",
+    code: "scope-overlap",
+    advice:
+      "Choose a --scope that no fleet has, or add the devices to that fleet. If a fleet has the whole grant, or you want the overlap, repeat the command with --allow-overlap: verifiers of the wider scope then admit both fleets.",
+    details: { fleets: [...new Set(overlaps.map(({ fleetId }) => Number(fleetId)))].slice(0, SHOWN) },
+  });
+}
+
+function describe({ scope, fleetId, theirs }: Overlap): string {
+  if (scope === theirs) return `${scope} is the scope of fleet ${fleetId}`;
+  return `${scope} ${scopeContains(scope, theirs) ? "contains" : "lies within"} ${theirs} of fleet ${fleetId}`;
 }

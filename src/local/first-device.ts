@@ -9,21 +9,24 @@ import { type RegistrarFolder, batchesFolder } from "../fleet/registrar-folder.j
 import { shellWord } from "../base/statements/shell.js";
 import { SERVERS_BATCH } from "./local-acme.js";
 import type { LocalMesh } from "./local-mesh.js";
+import { foundingWords, isBelowWholeGrant, ownScope } from "./own-scopes.js";
 import { programWords } from "./program-words.js";
 
 const AUDIENCE = "front door";
 
 /** Returns the shell commands. Each call uses a new device name, since an existing batch is never overwritten. */
 export async function firstDeviceSteps(
-  { workspace, mesh, running }: LocalMesh,
+  { workspace, mesh, running, ledger }: LocalMesh,
   registrar: RegistrarFolder,
-  [scope = ""]: readonly string[],
+  [granted = ""]: readonly string[],
 ): Promise<readonly string[]> {
   const { folder, passphraseFile } = workspace;
   const batches = batchesFolder(registrar);
   // The folder does not exist at the first start.
   const earlier = await readdir(batches).catch(() => []);
   const name = `device-${earlier.filter((one) => one !== SERVERS_BATCH).length + 1}`;
+  const scope = ownScope(granted, name);
+  const founding = foundingWords(name, await isBelowWholeGrant(ledger, registrar.address, scope));
   const device = folder.file("devices", name);
   const answer = join(device, "answer.bin");
   // A verifier draws a new challenge for each presentation.
@@ -37,7 +40,7 @@ export async function firstDeviceSteps(
   const validator = ["--validator", String(running.validators[0]?.ready["listening"])];
   return [
     command("fleet", "provision", name, "--identity-keys", "1", "--scope", scope, ...forRegistrar),
-    command("fleet", "register", name, ...forRegistrar),
+    command("fleet", ...founding, ...forRegistrar),
     command("device", "init", join(batches, name, "devices", "0"), ...forDevice),
     command("device", "enroll", ...forDevice),
     command("device", "prove", challenge, "--audience", AUDIENCE, "--out", answer, ...forDevice),

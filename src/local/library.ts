@@ -25,6 +25,7 @@ import { explorerAddress } from "./explorer-process.js";
 import { nothingRunning, untilRead } from "./local-mesh.js";
 import { deliveryOf, provisionOne } from "./new-device.js";
 import { awaitCommitteeAfter } from "./next-committee.js";
+import { firstGranted, foundingWords, isBelowWholeGrant, ownScope } from "./own-scopes.js";
 import { programWords } from "./program-words.js";
 import { awaitReady } from "./ready-file.js";
 import { up } from "./up.js";
@@ -84,8 +85,10 @@ export interface RegisteredDevice {
 
 /** The terms of a new fleet, as `swarmkeep fleet add` takes them. */
 export interface FleetOptions {
-  /** Scope of the devices' certificates, such as `grp:local/harbour`; by default the registrar's whole scope. */
+  /** Scope of the devices' certificates, such as `grp:local/harbour`; by default `grp:local/` and the fleet's name. */
   readonly scope?: string;
+  /** Founds the fleet even if its group equals, contains or lies within that of another fleet. */
+  readonly allowOverlap?: boolean;
   /** Lifetime of the devices' certificates, at least 60 s; a day by default. */
   readonly lifetimeSeconds?: number;
   /** Certificates for each device in each hour; 4 by default. */
@@ -103,7 +106,7 @@ export interface FleetDevice extends RegisteredDevice {
  * when the validators have read it.
  */
 export interface OpenMesh extends LocalMeshAddresses {
-  /** Creates a device with a new key, and registers it as a fleet of its own. */
+  /** Creates a device with a new key, and registers it as a fleet with a group of its own. */
   registerDevice(): Promise<RegisteredDevice>;
   /**
    * Registers the devices that a named fleet lacks, and creates the fleet if necessary: `swarmkeep fleet add --reissue`.
@@ -210,8 +213,14 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
     async registerDevice() {
       const name = `script-${bytesToHex(randomBytes(6))}`;
       const { base, fleet } = await inTurn(async () => {
-        await provisionOne(registrar, name);
-        return transact(fleetCommands, ["register", name, "--rebase"]);
+        const [scope, allowOverlap] = await withSession(registrar, (session) =>
+          session.connected(async ({ ledger }) => {
+            const own = ownScope(await firstGranted(ledger, session.account), name);
+            return [own, await isBelowWholeGrant(ledger, session.account, own)] as const;
+          }),
+        );
+        await provisionOne(registrar, name, scope);
+        return transact(fleetCommands, [...foundingWords(name, allowOverlap), "--rebase"]);
       });
       const path = join(root, "devices", name);
       const device = commandsOn(path);

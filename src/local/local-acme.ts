@@ -19,11 +19,13 @@ import { provisionBatch, rebaseBatch } from "../fleet/factory.js";
 import { grantInForce, grantsAndFleets } from "../fleet/grants.js";
 import { nextBase, registerFleet } from "../fleet/registrar.js";
 import { type RegistrarFolder, batchesFolder } from "../fleet/registrar-folder.js";
+import { expectSeparateFleet } from "../fleet/shared-scopes.js";
 import type { Progress } from "../terminal/progress.js";
 import { withSender } from "../committee/client/ledger.js";
 import { registrarSince } from "../committee/client/mesh-state.js";
 import { publicFolder } from "./local-issuer.js";
 import { type LocalMesh, until, untilRead } from "./local-mesh.js";
+import { isBelowWholeGrant, ownScope } from "./own-scopes.js";
 import { LOCALHOST } from "./validator-folders.js";
 import { programWords } from "./program-words.js";
 
@@ -36,7 +38,7 @@ const SERVERS = 64;
 const TERMS = { maximumLifetime: DAY, quota: 8, graceSeconds: DAY, joinMethods: JOIN_METHOD_BITS["identity-key"] };
 const CREDENTIAL_SECONDS = { lifetime: 365 * DAY, leastLeft: 30 * DAY } as const;
 /** Errors that must not abort the start, because fixing them requires a running mesh. */
-const GRANT_ERRORS: readonly string[] = ["no-grant", "grant-used-up", "grant-cancelled"];
+const GRANT_ERRORS: readonly string[] = ["no-grant", "grant-used-up", "grant-cancelled", "scope-overlap"];
 
 export interface LocalAcme {
   readonly directory: string;
@@ -53,21 +55,23 @@ export interface LocalAcme {
 
 /**
  * Sets up ACME: registers the fleet of servers, and provides a credential for it.
- * @returns undefined if the fleet of servers has no grant
+ * @returns undefined if the fleet of servers has no grant, or would overlap another fleet
  */
 export async function provideAcme(
   local: LocalMesh,
   registrar: RegistrarFolder,
-  { scope, names }: { readonly scope: string; readonly names: readonly string[] },
+  { granted, names }: { readonly granted: string; readonly names: readonly string[] },
   progress: Progress,
 ): Promise<LocalAcme | undefined> {
   return progress.step("ACME", async () => {
     let batch: BatchFolder;
     try {
-      batch = await serversOf(local, registrar, scope);
+      batch = await serversOf(local, registrar, granted);
     } catch (error) {
       if (!(error instanceof SwarmkeepError && GRANT_ERRORS.includes(error.code))) throw error;
-      return { detail: `left out: ${error.message} (${error.code})`, value: undefined };
+      const remedy = `; to allow that, run \`swarmkeep fleet register ${SERVERS_BATCH} --allow-overlap --rebase\`, and start again`;
+      const detail = `left out: ${error.message} (${error.code})${error.code === "scope-overlap" ? remedy : ""}`;
+      return { detail, value: undefined };
     }
     const { keyId, hmacKey } = await credentialOf(local, registrar, batch);
     const { workspace, running } = local;
@@ -99,7 +103,7 @@ export async function provideAcme(
 export async function serversOf(
   { ledger, workspace }: LocalMesh,
   registrar: RegistrarFolder,
-  scope: string,
+  granted: string,
 ): Promise<BatchFolder> {
   const path = join(batchesFolder(registrar), SERVERS_BATCH);
   const [context, base] = [await provisioningContext(ledger), await nextBase(ledger)];
@@ -111,7 +115,7 @@ export async function serversOf(
           lots: [{ join: "identity-key", keyType: KEY_TYPE.ed25519, count: SERVERS }],
           base,
           deviceClass: 0,
-          scope,
+          scope: ownScope(granted, SERVERS_BATCH),
           lifetimeSeconds: TERMS.maximumLifetime,
           accounts: await ledger.contracts.registry.candidates(),
           devicePassphrase: workspace.passphrase,
@@ -126,6 +130,9 @@ export async function serversOf(
     return made;
   }
   const batch = made.facts.base === base ? made : await rebaseBatch(made, base, context);
+  const { scope } = batch.facts;
+  if (!(await isBelowWholeGrant(ledger, registrar.address, scope)))
+    await expectSeparateFleet(ledger, [scope], batch.facts);
   const policy = { ...TERMS, scopes: [scope] };
   return (
     await withSender(ledger.endpoint, registrar.wallet, (sender) => registerFleet(ledger, sender, batch, { policy }))

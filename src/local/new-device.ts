@@ -10,8 +10,6 @@ import { batchPath } from "../registrar/batches.js";
 import { register as fleetCommands } from "../commands/fleet/fleet.js";
 import { isSameDevice } from "../ca/client/provisioning/early-delivery.js";
 import { readDeviceFiles, readProvisioning } from "../device/store.js";
-import { nameSpaceOfScope } from "../ca/core/names/name-grants.js";
-import { grantedScopes } from "../fleet/grants.js";
 import { type CommandContext, contextOf, perform } from "../terminal/command.js";
 import {
   LOCAL_CONTEXT,
@@ -28,10 +26,12 @@ import { withSharedRegistrar } from "../commands/shared/sessions.js";
 import { expectUndissolved } from "../committee/client/key-standing.js";
 import { withLedger } from "../committee/client/ledger.js";
 import { programWords } from "./program-words.js";
+import { SINGLE, placeFor } from "./single-fleet.js";
 
 export interface NewDeviceOptions {
   readonly scope?: string;
   readonly fleet?: string;
+  readonly allowOverlap?: boolean;
 }
 
 /**
@@ -39,7 +39,7 @@ export interface NewDeviceOptions {
  */
 export async function newDevice(
   caller: CommandContext,
-  { scope, fleet }: NewDeviceOptions,
+  { scope, fleet, allowOverlap = false }: NewDeviceOptions,
   name: string,
 ): Promise<void> {
   checkedContextName(name);
@@ -57,22 +57,25 @@ export async function newDevice(
   const registrar = { ...shared, dataFolder: () => named.folderOf("registrar") };
   const device = { ...shared, dataFolder: () => folder };
   const fleetId = fleet === undefined ? undefined : await fleetNumber(registrar, fleet);
-  // The prefix avoids accidental clashes with the names of ordinary batches.
-  const batch = `single.${name}`;
+  const batch = `${SINGLE}.${name}`;
   const progress = progressOf(globals, process.stderr);
   const delivery = await deliveryOf(registrar, batch);
   const isNew = !existsSync(delivery);
   if (isNew && (await hasDataFolder(folder))) throw taken(`${folder} is in use`);
   // The contracts of a dissolved mesh still register devices, although none can enrol.
-  await withSharedRegistrar(registrar, ({ mesh }) => withLedger(mesh, expectUndissolved));
+  const { wanted, words } = await withSharedRegistrar(registrar, (opened) =>
+    withLedger(opened.mesh, async (ledger) => {
+      await expectUndissolved(ledger);
+      return placeFor(ledger, opened, { batch, isNew, scope, fleetId, allowOverlap });
+    }),
+  );
   if (isNew) {
     await progress.step("provision", async () => {
-      const granted = await provisionOne(registrar, batch, scope);
-      return { detail: `a key for ${granted}, in the batch ${batch}`, value: undefined };
+      await provisionOne(registrar, batch, wanted);
+      return { detail: `a key for ${wanted}, in the batch ${batch}`, value: undefined };
     });
   }
   const registered = await progress.step("register", async () => {
-    const words = fleetId === undefined ? ["register", batch] : ["append", batch, "--fleet", String(fleetId)];
     const value = await perform(registrar, fleetCommands, [...words, "--rebase"]);
     return { detail: `device ${String(value["base"])} of fleet ${String(value["fleet"])}`, value };
   });
@@ -92,30 +95,14 @@ export async function newDevice(
   );
 }
 
-/** Creates a batch of one device, and returns its scope: by default the first that the registrar was granted. */
-export async function provisionOne(registrar: CommandContext, batch: string, scope?: string): Promise<string> {
-  const granted = scope ?? (await firstScope(registrar));
-  await perform(registrar, fleetCommands, ["provision", batch, "--identity-keys", "1", "--scope", granted]);
-  return granted;
+/** Creates a batch of one device. */
+export async function provisionOne(registrar: CommandContext, batch: string, scope: string): Promise<void> {
+  await perform(registrar, fleetCommands, ["provision", batch, "--identity-keys", "1", "--scope", scope]);
 }
 
 /** Returns the folder with the delivery of a batch's first device. */
 export function deliveryOf(registrar: CommandContext, batch: string): Promise<string> {
   return withSharedRegistrar(registrar, async (opened) => join(batchPath(opened, batch), "devices", "0"));
-}
-
-/** Returns the first scope for devices that the registrar was granted. @throws SwarmkeepError `no-grant` */
-async function firstScope(context: CommandContext): Promise<string> {
-  const scopes = await withSharedRegistrar(context, ({ mesh, address }) =>
-    withLedger(mesh, (ledger) => grantedScopes(ledger, address)),
-  );
-  const scope = scopes.find((one) => nameSpaceOfScope(one) === undefined);
-  if (scope !== undefined) return scope;
-  throw new SwarmkeepError("the registrar of this context has no grant", {
-    kind: "refused",
-    code: "no-grant",
-    advice: "Ask the mesh's operators for one (`swarmkeep mesh grant`).",
-  });
 }
 
 function taken(problem: string): SwarmkeepError {

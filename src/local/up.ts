@@ -231,7 +231,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
         if (!isGranted && hasNames) progress.say("  The registrar has no grant, so it gets no names or usages.");
         if (isGranted) await provideDeviceNames(local, registrar.address, deviceNames, progress);
         const names = await provideOwnNames(local, registrar.address, isGranted ? domains : [], progress);
-        if (options.acme) acme = await provideAcme(local, registrar, { scope: scopes[0] as string, names }, progress);
+        if (options.acme) acme = await provideAcme(local, registrar, { granted: scopes[0] as string, names }, progress);
       } else if (hasNames) progress.say("  Names, usages and --acme need another start after that remedy.");
       next = await firstDeviceSteps(local, registrar, scopes);
       custody = await firstKeySteps(local, customer);

@@ -4,6 +4,7 @@ import { LIFETIMES, checkedScope, unusedOption } from "../base/runtime/option-va
 import { JOIN_METHOD_BITS } from "../ca/client/provisioning/provisioning.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import type { BatchFolder } from "../fleet/batch-folder.js";
+import { giveBatchScope, hasNarrowerScope } from "../fleet/batch-scope.js";
 import { keyedPositions } from "../fleet/channel-keys/keyed-batch.js";
 import { checkDeviceSettings, updateDeviceSettings } from "../fleet/device-settings.js";
 import { giveFactoryKeys, keysOfManifest } from "../fleet/factory-keys.js";
@@ -21,6 +22,7 @@ import {
   registerFleet,
   uploadChannelKeys,
 } from "../fleet/registrar.js";
+import { expectSeparateFleet } from "../fleet/shared-scopes.js";
 import type { Connection } from "./connections.js";
 import type { FleetTerms, KeyUpload, RegisterResult } from "./operations/register-types.js";
 import { keepProfile } from "./profiles/keeping.js";
@@ -89,6 +91,7 @@ export async function foundFleet(step: RegistrationStep, terms: FleetTerms): Pro
     expectSamePolicy(terms, policy, registered);
     return withSettings(step, known);
   }
+  if (terms.allowOverlap !== true) await expectSeparateFleet(ledger, policy.scopes, batch.facts);
   if (terms.compactOnly !== true) await expectX509BeforeRegistration(ledger, policy);
   const grantId = terms.grant === undefined ? undefined : BigInt(terms.grant);
   const registered = await turn.sending(connection, (sender) =>
@@ -112,7 +115,12 @@ async function withSettings(step: RegistrationStep, registered: Registered): Pro
     batch: name,
     isNew: registered.receipt !== undefined,
   });
-  return { registered, warnings: [...settingWarnings(report), ...(await outageWarnings(step))] };
+  const { fleetId, batch } = registered;
+  const scoped = { ...batch.facts, fleetId, fleetScopes: (await policyOf(connection.ledger, fleetId)).scopes };
+  const ofScope = hasNarrowerScope(scoped)
+    ? await giveBatchScope(connection.ledger, connection.validators, turn.registrar, scoped)
+    : [];
+  return { registered, warnings: [...settingWarnings(report), ...ofScope, ...(await outageWarnings(step))] };
 }
 
 /** A repeated registration only completes the first one. @throws SwarmkeepError `option-unused` */

@@ -3,7 +3,7 @@ import { randomBytes } from "@noble/hashes/utils.js";
 import { AbiCoder, type Signer, keccak256, toBigInt } from "ethers";
 
 import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
-import { type Batch, batchHash } from "../ledger/fleet-hashes.js";
+import { type Batch, batchHash, policyHash } from "../ledger/fleet-hashes.js";
 import { signatureStruct } from "../ledger/points.js";
 import { JOIN_METHOD } from "../base/statements/cose.js";
 import { statementDigest } from "../base/statements/eip712.js";
@@ -25,42 +25,50 @@ export interface DeviceProfile {
 
 /** The latest expiry that a grant can have. */
 const NEVER = 2 ** 40 - 1;
+/** A grant has room for 4,096 devices, since each batch counts as a whole word. */
+const GRANTED_INDEXES = 4_096 * WORD_BITS;
+const TERMS = {
+  maximumLifetime: 366n * 86_400n,
+  quota: 1n,
+  joinMethods: BigInt(JOIN_METHOD.identityKey),
+  graceSeconds: 0n,
+};
 
-/** Gives each device its own grant and fleet, so that a test can choose any scope at any time. */
+/** Adds a device to the fleet of its scope. Each scope gets its own grant, so that a test can choose any at any time. */
 export function registerDevice(
   mesh: FoundedMesh,
   key: DeviceKey,
-  { scope, deviceClass, lifetimeSeconds }: DeviceProfile,
+  { scope, deviceClass }: DeviceProfile,
 ): Promise<DeviceBatch> {
   return mesh.asRegistrar(async (registrar) => {
     await expectDeployed(mesh);
     const fleets = mesh.contracts.fleets.connect(registrar);
-    const scopes = [scope];
-    const grantId = await giveGrant(mesh, registrar, scopes);
     const index = Math.ceil(Number(await fleets.nextIndex()) / WORD_BITS) * WORD_BITS;
     const manifestRoot = toHex0x(
       new ManifestTree(manifestLeaf({ index, salt: randomBytes(32), key, deviceClass })).root(),
     );
-    const policy = {
-      scopes,
-      maximumLifetime: lifetimeSeconds,
-      quota: 1,
-      joinMethods: JOIN_METHOD.identityKey,
-      graceSeconds: 0,
-    };
-    await fleets.registerFleet(grantId, scopes, policy, manifestRoot, index, 1);
-    return { fleetId: await fleets.fleetCount(), batch: 0n, manifestRoot, base: BigInt(index), count: 1n };
+    const [scopes, place] = [[scope], { manifestRoot, base: BigInt(index), count: 1n }];
+    const policy = { ...TERMS, scopes };
+    const fleetCount = await fleets.fleetCount();
+    for (let fleetId = 1n; fleetId <= fleetCount; fleetId++) {
+      const fleet = await fleets.fleetOf(fleetId);
+      if (fleet.policyHash !== policyHash(policy)) continue;
+      await fleets.appendBatch(fleetId, manifestRoot, index, 1);
+      return { ...place, fleetId, batch: fleet.batches };
+    }
+    await fleets.registerFleet(await giveGrant(mesh, registrar, scopes), scopes, policy, manifestRoot, index, 1);
+    return { ...place, fleetId: fleetCount + 1n, batch: 0n };
   });
 }
 
-/** Returns the number of a new grant for one device. */
+/** Returns the number of a new grant. */
 async function giveGrant(
   { contracts: { fleets }, sign }: FoundedMesh,
   registrar: Signer,
   scopes: string[],
 ): Promise<bigint> {
   const account = await registrar.getAddress();
-  const terms = { indexes: 1, candidates: 0, expiry: NEVER, salt: randomBytes(32) };
+  const terms = { indexes: GRANTED_INDEXES, candidates: 0, expiry: NEVER, salt: randomBytes(32) };
   const digest = statementDigest(fromHex0x(await fleets.domainSeparator()), "Grant", {
     ...terms,
     registrar: fromHex0x(account),

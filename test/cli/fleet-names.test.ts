@@ -94,7 +94,7 @@ describe("a fleet's name on the command line", () => {
     const { session } = world;
     for (const name of ["meters", "lamps", "1"] as const) {
       const devices = [{ serialNumber: `${name}-1` }];
-      fleets[name] = (await onboard(session, { name, scope: "grp:city", grant: 1, devices })).fleet;
+      fleets[name] = (await onboard(session, { name, scope: "geo:u33", grant: 1, devices })).fleet;
     }
     await cp(join(session.folder, "mesh.json"), file("mesh.json"));
     await writeMeshFile(file("other-mesh.json"), { ...session.registrar.mesh, meshId: new Uint8Array(32).fill(9) });

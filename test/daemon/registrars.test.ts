@@ -17,6 +17,7 @@ import { encodeKeyList, encodePreSharedKeys, encodeRevokeRequest } from "../../s
 import {
   encodeDevicePage,
   encodePageValues,
+  BATCH_SCOPES,
   COMMON_NAMES,
   DNS_NAMES,
   IP_ADDRESSES,
@@ -104,6 +105,7 @@ function requestsBy(wallet: Wallet, validator: AssembledValidator): Record<strin
     "/v1/dns-names": pageWith("pump.example.test", DNS_NAMES),
     "/v1/ip-addresses": pageWith("10.0.0.1", IP_ADDRESSES),
     "/v1/late-renewals": pageWith("17", LATE_RENEWALS),
+    "/v1/batch-scopes": pageWith("grp:city/lamps", BATCH_SCOPES),
     "/v1/profile-cells": pageWith("Site\tBerlin", PROFILE_CELLS),
     "/v1/factory-keys": encodeCbor([encodeFactoryPage({ ...factory, ...ofRule(encodeFactoryKeys(factory)) })]),
     "/v1/fleet-issuers": encodeFleetIssuer({ ...choice, signature: signed(fleetIssuerDigest(fleets, choice)) }),

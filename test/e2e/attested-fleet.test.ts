@@ -103,7 +103,7 @@ describe("a fleet with an appraisal policy", () => {
     await (await createRegistrarFolder(file("registrar"), PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
     await writeAccountKeystore(file("registrar/account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
     await writeFile(file("list"), "serial\nkiosk-1\n");
-    const list = [`--inventory=${file("list")}`, `--out=${file("tokens")}`, `--scope=${SCOPE}`];
+    const list = [`--inventory=${file("list")}`, `--out=${file("tokens")}`, `--scope=${SCOPE}`, "--allow-overlap"];
     const added = JSON.parse(await asRegistrar("fleet", "add", "kiosks", ...list, "--json"));
     await setPolicy(machine.policy, Number(added.fleet));
     await machine.boot("good");

@@ -67,10 +67,12 @@ describe("a fleet with common names and certificates of a year", () => {
     await writeAccountKeystore(file("registrar", "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
     await grantNames(mesh, "--common-name", "meter_*");
     await provision("first", "Meter_A", "Meter_B");
-    expect(await refusal("register", "first", "--quota=100"))
+    expect(await refusal("register", "first", "--quota=100", "--allow-overlap"))
       .to.match(/x509-not-offered/)
       .and.match(/--quota \d/);
-    const registered = JSON.parse(await succeed(fleet("register", "first", "--grace=1s"))) as { fleet: number };
+    const registered = JSON.parse(await succeed(fleet("register", "first", "--grace=1s", "--allow-overlap"))) as {
+      fleet: number;
+    };
     expect(registered).to.include({ x509: true });
     fleetId = registered.fleet;
     await untilAllRead();

@@ -60,7 +60,7 @@ function scenario(): void {
     const [port = 0] = await freePorts(6);
     ({ printed } = await up(["--data", at("mesh"), "--port", String(port)]));
     const firstRoot = new X509Certificate(await readFile(at("mesh", "roots", "root.pem")));
-    await run("registrar", "fleet provision lamps --identity-keys 2 --scope grp:local");
+    await run("registrar", "fleet provision lamps --identity-keys 2 --scope grp:local/lamps");
     await run("registrar", "fleet register lamps");
     await writeFile(at("letter"), "from the first day");
     await Promise.all([
@@ -89,7 +89,7 @@ function scenario(): void {
     await writeFile(at("cameras.csv"), "Serial number\ncamera-1\n");
     await run(
       "registrar",
-      "fleet provision cameras --scope grp:local --first-boot est --lifetime 365d --inventory",
+      "fleet provision cameras --scope grp:local/cameras --first-boot est --lifetime 365d --inventory",
       at("cameras.csv"),
     );
     await run("registrar", "fleet register cameras");

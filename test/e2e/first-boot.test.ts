@@ -76,7 +76,7 @@ describe("devices that make their key at first boot", () => {
     ...policy: string[]
   ): Promise<string> {
     const stderr = await provision(name, client, serials);
-    await done("registrar", "fleet", "register", name, ...policy);
+    await done("registrar", "fleet", "register", name, "--allow-overlap", ...policy);
     await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
     return stderr;
   }
@@ -138,7 +138,15 @@ describe("devices that make their key at first boot", () => {
 
   it("attests when its fleet gets a policy, and before its enrolment from then on", async () => {
     await provision("gates", "agent", ["G-1", "G-2"]);
-    const { stdout } = await done("registrar", "--json", "fleet", "register", "gates", "--maximum-lifetime=2h");
+    const { stdout } = await done(
+      "registrar",
+      "--json",
+      "fleet",
+      "register",
+      "gates",
+      "--allow-overlap",
+      "--maximum-lifetime=2h",
+    );
     await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
     await done("registrar", "fleet", "tighten", `--fleet=${JSON.parse(stdout).fleet}`);
     async function enrol(serial: string): Promise<void> {

@@ -33,6 +33,8 @@ import { command, succeed } from "./processes.js";
 import { PASSPHRASE } from "./waiting.js";
 
 const { code, hold, once, openRegistrar, provision, register, replace, revoke, show } = operations;
+/** The fleets of the shared mesh all have one scope. */
+const SHARING = { allowOverlap: true };
 const DOMAIN = "cycle.test";
 
 describe("the life cycle of devices", () => {
@@ -55,7 +57,10 @@ describe("the life cycle of devices", () => {
 
   async function add(request: Omit<operations.ProvisionRequest, "scope">, fleet?: number) {
     await provision(session, { ...request, scope: SCOPE });
-    const registered = await register(session, { batch: request.batch, fleet });
+    const registered = await register(session, {
+      batch: request.batch,
+      ...(fleet === undefined ? { terms: SHARING } : { fleet }),
+    });
     await settle();
     return registered;
   }
@@ -333,7 +338,7 @@ describe("the life cycle of devices", () => {
     try {
       await succeed(["shards", "init", `--data=${small.folder}`]);
       await provision(small, { batch: "one", scope: SCOPE, identityKeys: 1 });
-      const { base } = await register(small, { batch: "one" });
+      const { base } = await register(small, { batch: "one", terms: SHARING });
       await settle();
       const { folder } = await provision(small, { batch: "waiting", scope: SCOPE, identityKeys: 1 });
       expect(await refusalOf({ device: base }, small)).to.equal("batch-waiting");

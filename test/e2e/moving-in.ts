@@ -38,7 +38,11 @@ export async function followMovingIn(
   });
   const readers = {
     own: terminal,
-    replaced: { "swarmkeep fleet": `swarmkeep --data ${registrar} fleet`, "grp:plant": SCOPE },
+    replaced: {
+      "swarmkeep fleet": `swarmkeep --data ${registrar} fleet`,
+      "grp:plant/moved": SCOPE,
+      "register moved": "register moved --allow-overlap",
+    },
   };
   try {
     const devices = await vault.certifyFleet();

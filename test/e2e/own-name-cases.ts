@@ -230,7 +230,12 @@ export function ownNameCases(given: () => NamedMesh): void {
       const provision = (name: string, path: string) =>
         byRegistrar("provision", name, `--inventory=${path}`, `--scope=${SCOPE}`, "--lifetime=1h");
       await provision("first", list(`F-0,first.${DOMAIN},127.41.80.100`));
-      const { fleet: fleetId } = await byRegistrar<{ fleet: number }>("register", "first", "--quota=8");
+      const { fleet: fleetId } = await byRegistrar<{ fleet: number }>(
+        "register",
+        "first",
+        "--quota=8",
+        "--allow-overlap",
+      );
       await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
       const columns = ["--name-column=fqdn", "--address-column=IP"];
       await byRegistrar("host-names", String(fleetId), ...columns, "--pattern", `{serial}.sn.${DOMAIN}`);

@@ -59,7 +59,7 @@ describe("the registrar's API, by its OpenAPI file", function () {
     };
     const devices = Array.from({ length: 16 }, (_, i) => ({ serialNumber: `SAMPLE-${i}` }));
     await call("provision", { body: { batch: "samples", scope: SCOPE, firstBoot: "agent", devices } });
-    ({ fleet } = await call("register", { path: { batch: "samples" }, body: {} }));
+    ({ fleet } = await call("register", { path: { batch: "samples" }, body: { terms: { allowOverlap: true } } }));
   });
   after(() => registrar?.stop("SIGTERM"));
 

@@ -37,7 +37,7 @@ describe("a backend with swarmkeep/registrar", () => {
     session = await openRegistrar(data, PASSPHRASE);
     const devices = [1, 2, 3, 4].map((i) => ({ serialNumber: `SN-${i}` }));
     await provision(session, { batch: "first", scope: SCOPE, devices, firstBoot: "agent" });
-    first = await register(session, { batch: "first", terms: { scopes: ["grp:city"] } });
+    first = await register(session, { batch: "first", terms: { scopes: ["grp:city"], allowOverlap: true } });
     await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
   });
   after(() => session.close());
@@ -61,7 +61,7 @@ describe("a backend with swarmkeep/registrar", () => {
     const [nonce, lines] = [
       await mesh.ledger.endpoint.provider.getTransactionCount(session.account),
       [
-        ["register", "one", "--rebase"],
+        ["register", "one", "--rebase", "--allow-overlap"],
         ["append", "two", "--rebase", `--fleet=${first.fleet}`],
         ["code", "first", "--device=SN-1"],
         ["code", "first", "--device=SN-3"],

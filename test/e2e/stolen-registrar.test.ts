@@ -76,7 +76,7 @@ describe("a stolen registrar key", () => {
     stolenGrant = await found("stolen");
     await thief("shards", "init");
     await thief(...provision("lamps", "--identity-keys=2", "--pre-shared-keys=1"));
-    const registered = await thief("fleet", "register", "lamps");
+    const registered = await thief("fleet", "register", "lamps", "--allow-overlap");
     [fleet, base] = [String(registered["fleet"]), Number(registered["base"])];
     expect(registered["left"]).to.equal(197);
     await read();
@@ -113,7 +113,7 @@ describe("a stolen registrar key", () => {
       ["reverted", "revoke", "--hold", `--device=index:${base}`],
       ["reverted", "fleet", "append", "more", `--fleet=${fleet}`],
       ["reverted", "fleet", "hand-over", `--fleet=${fleet}`, `--registrar=${accounts.stolen}`],
-      ["no-grant", "fleet", "register", "more"],
+      ["no-grant", "fleet", "register", "more", "--allow-overlap"],
       ["are not signed by its registrar", "fleet", "code", "lamps", `--device=index:${base}`],
     ]) {
       expect((await start(file("stolen"), words)).stderr, words.join(" ")).to.contain(reason);

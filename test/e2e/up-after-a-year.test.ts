@@ -28,7 +28,7 @@ describe("swarmkeep up after a year", () => {
     let clock = {};
     const run = (role: string, ...words: string[]): Promise<string> =>
       succeed([...words, "--data", join(folder, role), ...passphrase], clock);
-    await run("registrar", "fleet", "provision", "offered", "--identity-keys", "1", "--scope", "grp:local");
+    await run("registrar", "fleet", "provision", "offered", "--identity-keys", "1", "--scope", "grp:local/offered");
     await run("registrar", "fleet", "register", "offered");
     await run("registrar", "fleet", "hand-over", "--fleet", "3", "--registrar", OTHER_REGISTRAR);
     const [spare, ofSpare] = [join(folder, "..", "spare"), join(folder, "..", "spare.pass")];

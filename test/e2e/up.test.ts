@@ -110,7 +110,7 @@ async function followAdvice(): Promise<void> {
   const HOME = await scratchFolder();
   const list = join(HOME, "devices.csv");
   await writeFile(list, "Serial number\nSN-1\n");
-  const add = ["fleet", "add", "meters", "--scope", "grp:local/meters", "--inventory", list, "--out", `${list}.tokens`];
+  const add = ["fleet", "add", "meters", "--inventory", list, "--out", `${list}.tokens`];
   for (const words of [add, ["mesh", "status"], ["keys", "list"]]) {
     const { stderr } = await swarmkeep(words, { HOME, ...OWN_CONTEXTS });
     const [, name = ""] = /Add --context ([\w-]+)/.exec(stderr) ?? [];
@@ -143,7 +143,7 @@ describe("swarmkeep up", () => {
     for (const step of steps) said.push(await pasted(step));
     expect(said.at(-1))
       .to.match(/^accepted$/m)
-      .and.to.match(/^ *scope +grp:local$/m);
+      .and.to.match(/^ *scope +grp:local\/device-1$/m);
     const [enrol = ""] = steps.filter((step) => step.includes("device enroll"));
     const discover = `${enrol.replace("device enroll", "device discover 127.0.0.1")} --json`;
     await eventually("all validators answer on loopback", async () => {

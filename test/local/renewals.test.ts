@@ -61,7 +61,7 @@ describe("a running local mesh with ACME", () => {
     registrar = await createRegistrarFolder(join(folder, "registrar"), passphrase, mesh, LIGHT_KDF);
     await fundFromNode(ledger.endpoint, [registrar.address], 10n ** 18n);
     await grant("70");
-    await serversOf(local, registrar, SCOPE);
+    expect((await serversOf(local, registrar, SCOPE)).facts.scope).to.equal(`${SCOPE}/acme-servers`);
     // Nothing is renewed while the clock differs from the chain's.
     const ahead = 1_000 * (await blockTime(ledger.endpoint)) - realNow();
     Date.now = () => realNow() + ahead;

@@ -123,7 +123,7 @@ export abstract class Device {
       ...options,
     );
     const { fleet, base } = await this.byRegistrar<{ fleet: string; base: string }>(
-      `fleet register ${this.name} --quota ${QUOTA}`,
+      `fleet register ${this.name} --quota ${QUOTA} --allow-overlap`,
     );
     [this.fleet, this.index] = [Number(fleet), Number(base)];
   }

@@ -220,7 +220,7 @@ export class Mesh {
     const batch = `spare-${++this.#spares}`;
     await this.as("registrar", `fleet provision ${batch} --scope ${SCOPE} --pre-shared-keys=1`);
     const { head: before } = await this.#healthOf(this.contact);
-    await this.as("registrar", `fleet register ${batch}`);
+    await this.as("registrar", `fleet register ${batch} --allow-overlap`);
     await this.#untilAll("has another head", ({ head, headSignedByBoth }) => head > before && headSignedByBoth);
   }
 

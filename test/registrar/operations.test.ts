@@ -39,7 +39,7 @@ import { codeOf, errorOf } from "../errors.js";
 import { type ShardWorld, openShardWorld } from "../shards/client/registrar/shard-world.js";
 import { callerOf } from "./http/client.js";
 
-const scope = "grp:city";
+const scope = "geo:u33";
 const publicKey = (): string =>
   generateKeyPairSync("ed25519").publicKey.export({ format: "pem", type: "spki" }) as string;
 

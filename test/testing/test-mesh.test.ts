@@ -45,6 +45,13 @@ describe("a test mesh", () => {
     ]);
   });
 
+  it("a test mesh puts the devices of one scope into one fleet", async () => {
+    const { addDevice, contracts } = await loadFixture(deployed);
+    await Promise.all([addDevice(), addDevice({ lifetimeSeconds: 7_200 }), addDevice({ scope: "grp:office" })]);
+    const { fleets } = contracts;
+    expect([await fleets.fleetCount(), (await fleets.fleetOf(1)).batches]).to.deep.equal([2n, 3n]);
+  });
+
   it("releases a held test device, but never a revoked one", async () => {
     const { device, addDevice, contracts } = await loadFixture(deployed);
     const { revocations } = contracts;

@@ -12,6 +12,9 @@ export function isScope(text: string): boolean {
   return text.length <= MAXIMUM_SCOPE_LENGTH && (GEO.test(text) || GROUP.test(text));
 }
 
+/** Whether a scope is a group, and not an area. */
+export const isGroup = (scope: string): boolean => scope.startsWith("grp:");
+
 /** Whether `outer` contains `inner`: any longer geohash, or any deeper path, of the same kind. */
 export function scopeContains(outer: string, inner: string): boolean {
   if (!isScope(outer) || !isScope(inner) || !inner.startsWith(outer)) return false;

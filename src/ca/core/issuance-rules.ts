@@ -36,6 +36,12 @@ export interface FleetPolicy extends TermLimits {
   readonly graceSeconds: number;
 }
 
+/** A fleet on the ledger, as far as its scopes are concerned. */
+export interface ScopedFleet {
+  readonly fleetId: bigint;
+  readonly policy: Pick<FleetPolicy, "scopes">;
+}
+
 /** A device on the ledger. */
 export interface RegisteredDevice {
   readonly fleetId: number;
@@ -68,6 +74,8 @@ export interface IssuanceLedger extends IssuanceTimes, CrlTimes {
   readonly freshnessSeconds: number;
   /** Undefined for an index without a batch. */
   deviceAt(index: number): RegisteredDevice | undefined;
+  /** Returns the fleets of all registrars. */
+  readonly fleets: () => Iterable<ScopedFleet>;
   /** Whether the device is revoked or held. */
   isRevoked(index: number): boolean;
   /** Whether the device is held only because of a failed or missed attestation. */

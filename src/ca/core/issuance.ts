@@ -26,6 +26,7 @@ import {
   checkRenewal,
   issuanceContext,
 } from "./issuance-rules.js";
+import { type KnownScopes, checkChosenScope } from "./foreign-groups.js";
 import type { FirstBootProof } from "./first-boot-batch.js";
 import { chosenName, expectChosenName } from "./names/common-name.js";
 import { expectProfile, requiredProfile } from "./profiles/device-profile.js";
@@ -73,7 +74,7 @@ export interface ApprovedRequest {
 }
 
 /** The mesh that certificates are issued for. */
-export interface IssuanceTrust extends RequestTrust {
+export interface IssuanceTrust extends RequestTrust, KnownScopes {
   /** The CRL distribution point for all X.509 certificates, taken from the newest cross-certificate. */
   readonly crlUrl?: string | undefined;
   /** Whether the root has yet to certify the group keys. See `checkUncertifiedX509`. */
@@ -89,7 +90,8 @@ export interface IssuanceTrust extends RequestTrust {
  * @param now this validator's clock, seconds since 1970
  * @param memory caches filled by earlier requests
  * @throws Refusal (certificate layer) for invalid bytes or signatures; SwarmkeepError `wrong-channel`, and the errors
- *   of `checkPolicy`, `checkEnrolment`, `checkRenewal`, `checkAttestation`, `checkUncertifiedX509` and `expectProfile`
+ *   of `checkPolicy`, `checkEnrolment`, `checkRenewal`, `checkChosenScope`, `checkAttestation`,
+ *   `checkUncertifiedX509` and `expectProfile`
  */
 export function judgeIssuance(
   encoded: Uint8Array,
@@ -135,6 +137,10 @@ export function judgeDecodedRequest(
 
   const { certificate, renewed } = checkRequestWithCodes(signed, trust, checks, memory);
   if (renewed !== undefined) checkRenewal(renewed, context, trust.lateRenewalUntil?.(request.index));
+  // `checkRequestWithCodes` has compared the scope with that of a first-boot code.
+  const isProven =
+    request.kind === REQUEST_KIND.enrol ? request.ticket !== undefined : renewed?.scope === request.scope;
+  if (!isProven) checkChosenScope(context, trust);
   const { x509Names, attestation } = request;
   if (attestation !== undefined)
     checkAttestation(verifyAttestationRecord(attestation, trust, now, checks.bls), context, trust.generation);

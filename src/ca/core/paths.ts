@@ -32,6 +32,7 @@ export const CA_PATH = {
   dnsNames: "/v1/dns-names",
   ipAddresses: "/v1/ip-addresses",
   profileCells: "/v1/profile-cells",
+  batchScopes: "/v1/batch-scopes",
   lateRenewals: "/v1/late-renewals",
   /** A registrar reads back the pages that it has sent to the routes above (src/ca/record/stored-pages.ts). */
   storedPages: "/v1/stored-pages",

@@ -66,6 +66,7 @@ export function agentIssuing(
     codes: firstBootCodes,
     namingOf: (index) => naming.of(index),
     lateRenewalUntil: naming.lateRenewalUntil,
+    givenScopeOf: naming.givenScopeOf,
     learnNames: (index) => naming.learn(index),
     async settingsOf(request) {
       await naming.expectCurrent(request);

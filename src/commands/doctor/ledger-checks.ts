@@ -235,7 +235,7 @@ async function checkMember({ path, role }: Examined, ledger: MeshLedger, status:
   const budgets = role === "registrar" ? await attempt("deadline", () => checkBudgets(ledger, account)) : [];
   const fleets = role === "registrar" ? await attempt("fleets", () => checkTightenedFleets(ledger, account, path)) : [];
   const profiles = role === "registrar" ? await attempt("fleets", () => checkFleetProfiles(ledger, account, path)) : [];
-  const scopes = role === "registrar" ? await attempt("fleets", () => checkFleetScopes(ledger, account)) : [];
+  const scopes = role === "registrar" ? await attempt("fleets", () => checkFleetScopes(ledger, account, path)) : [];
   const lifetimes = ["registrar", "operator"].includes(role)
     ? await attempt("fleets", () => checkLifetimes(ledger, role === "registrar" ? { account, path } : undefined))
     : [];

@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 
 import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { LIFETIMES, parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
@@ -29,6 +30,7 @@ import { warn } from "./named-devices.js";
 import { PROFILE, profileNamed } from "./profile-file.js";
 import { describeReview, notedLabel } from "./profile-text.js";
 import { classOption, lastingNameOption } from "./provision.js";
+import { allowOverlapOption } from "./register.js";
 import { checkTokenFile } from "./token-file.js";
 import { updateTokenTable } from "./token-table.js";
 
@@ -40,6 +42,7 @@ interface AddOptions extends ListFlags {
   readonly allowSimilarSerials?: boolean;
   readonly tokenLifetime: string;
   readonly scope?: string;
+  readonly allowOverlap?: boolean;
   readonly lifetime?: string;
   readonly class?: string;
   readonly lastingName?: readonly string[];
@@ -65,7 +68,11 @@ export function registerAdd(group: Command): void {
       "cancel and replace the tokens of these devices; by default of those that can neither renew nor use their token",
     )
     .option("--token-lifetime <time>", "validity of new tokens, from 1m to 30d", "24h")
-    .option("--scope <scope>", "scope of the new devices' certificates; by default the fleet's, at first the grant's")
+    .option(
+      "--scope <scope>",
+      "scope of the new devices' certificates; by default the fleet's, at first its name below the grant's group",
+    )
+    .addOption(allowOverlapOption())
     .option(
       "--lifetime <time>",
       "lifetime of the new devices' certificates; by default the fleet's, at first 24h, or as the mesh's outage budget needs",
@@ -142,7 +149,7 @@ async function add(context: CommandContext, options: AddOptions, name = ""): Pro
   });
 }
 
-/** Only a profile needs the passphrase and the ledger. Without a registrar's folder, all devices are new. */
+/** Only a new fleet and a profile need the passphrase and the ledger. Without a registrar's folder, all devices are new. */
 async function showPlan(context: CommandContext, plan: OnboardPlan): Promise<void> {
   const [{ name }, folder, shown] = [
     plan.request,
@@ -152,9 +159,10 @@ async function showPlan(context: CommandContext, plan: OnboardPlan): Promise<voi
   const { fleetId, first } = await namedFleet(folder, name);
   const comparison = await compareWithFleet(folder, fleetId, plan);
   const hasProfile = (plan.profile ?? first?.profile ?? (await folderProfiles(folder, fleetId ?? 0))[0]) !== undefined;
-  const rehearsal = hasProfile ? await withSession(context, (session) => onboardPlanned(session, plan)) : undefined;
+  const needsLedger = hasProfile || (fleetId === undefined && (await hasDataFolder(folder)));
+  const rehearsal = needsLedger ? await withSession(context, (session) => onboardPlanned(session, plan)) : undefined;
   const [{ devices, changes, changedCells }, { warnings }] = [comparison, rehearsal ?? comparison];
-  const preview = rehearsal?.preview;
+  const preview = hasProfile ? rehearsal?.preview : undefined;
   for (const warning of warnings) warn(context, warning);
   const [count, unknown] = [devices.length, devices.filter((index) => index === NOBODY).length];
   context.print(
@@ -176,6 +184,7 @@ async function requestOf(options: AddOptions, name: string): Promise<OnboardRequ
   return {
     name,
     scope,
+    allowOverlap: options.allowOverlap,
     reissue,
     update,
     allowSimilarSerials,

@@ -1,5 +1,5 @@
 /** `swarmkeep fleet register | append | keys`: puts batches on the ledger, and their channel keys on the validators. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import { openBatchFolder } from "../../fleet/batch-folder.js";
 import { endWithholding, keyedPositions, release, withhold } from "../../fleet/channel-keys/keyed-batch.js";
@@ -54,9 +54,16 @@ export function registerRegistration(group: Command): void {
     .action(action(sendKeys));
 }
 
+export const allowOverlapOption = (): Option =>
+  new Option(
+    "--allow-overlap",
+    "register a new fleet even if its group equals, contains or lies within another fleet's",
+  );
+
 function policyOptions(command: Command): Command {
   return command
     .option("--scope <scope...>", "scopes of the fleet; by default that of the batch")
+    .addOption(allowOverlapOption())
     .option("--maximum-lifetime <time>", "longest lifetime of certificates; by default the --lifetime of the batch")
     .option("--quota <number>", "certificates for each device in each period; by default 4")
     .option("--compact-only", "register the fleet even if its lifetime and quota rule out X.509 certificates")
@@ -74,6 +81,7 @@ interface RegisterOptions {
   readonly grant?: string;
   readonly rebase?: boolean;
   readonly scope?: readonly string[];
+  readonly allowOverlap?: boolean;
   readonly maximumLifetime?: string;
   readonly quota?: string;
   readonly grace?: string;
@@ -82,7 +90,7 @@ interface RegisterOptions {
 }
 
 async function registerFirst(context: CommandContext, options: RegisterOptions, batch = ""): Promise<void> {
-  const { grant, maximumLifetime, quota, grace, compactOnly, csr, rebase } = options;
+  const { grant, maximumLifetime, quota, grace, compactOnly, csr, rebase, allowOverlap } = options;
   const terms = {
     scopes: options.scope?.map(checkedScope),
     ...(grant !== undefined && { grant: parseCount(grant, "--grant", U32) }),
@@ -91,6 +99,7 @@ async function registerFirst(context: CommandContext, options: RegisterOptions, 
     }),
     ...(quota !== undefined && { quota: parseCount(quota, "--quota", 0xffff) }),
     ...(grace !== undefined && { graceSeconds: parseDuration(grace, "--grace", { ...LIFETIMES, minimum: 1 }) }),
+    allowOverlap,
     compactOnly,
     csr,
   };

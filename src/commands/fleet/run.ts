@@ -14,6 +14,7 @@ import { type ApiOptions, apiTasks, withApiOptions } from "./api.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf, printKeyEvent } from "./channel-keys.js";
 import { type DaemonTask, runTasks } from "./daemon-task.js";
 import { metricsOf, metricsTask, readMetrics } from "./metrics.js";
+import { scopesTask } from "./scopes-task.js";
 import { shardsTask } from "./shards-task.js";
 
 interface RunOptions extends ApiOptions, DeliveryOptions, KeepOptions {
@@ -27,7 +28,7 @@ export function registerRun(group: Command): void {
     .option("--listen <host:port>", "also serve /metrics and /health")
     .option(
       "--interval <time>",
-      `time between two readings of the metrics and of the fleets' shards; the pause between two checks of keys is at most ${ROUND_SECONDS} s`,
+      `time between two readings of the metrics and of the fleets' shards and scopes; the pause between two checks of keys is at most ${ROUND_SECONDS} s`,
       "5m",
     )
     .addOption(devicePassphraseOption())
@@ -64,6 +65,7 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
     options.listen === undefined ? startedTask(roundSeconds) : metricsTask(options.listen, interval),
     channelKeysTask(roundSeconds),
     shardsTask(interval),
+    scopesTask(interval),
     auditTask(options),
     ...apiTasks(options),
   ];

@@ -9,6 +9,7 @@ import { DerReader } from "../../base/encoding/der.js";
 import { PAGE_DEVICES } from "../../ca/core/names/device-page.js";
 import { CERTIFIES, type FactoryPage } from "../../ca/core/names/factory-keys.js";
 import { enrolmentOf, renewalProofOf, renewedKeyProof } from "../../ca/core/x509/csr-proofs.js";
+import { checkChosenScope } from "../../ca/core/foreign-groups.js";
 import { checkManifest } from "../../ca/core/manifest.js";
 import type { ManifestNodes } from "../../ca/core/manifest-nodes.js";
 import type { CertificateRequest } from "../../ca/core/x509/pkcs10.js";
@@ -253,7 +254,7 @@ function byFactoryKey<Code extends EnrolmentCode>(
 /** Identifies the device by the manifest proof in its CSR, which the manifest key has signed. */
 function byManifest<Code extends EnrolmentCode>(
   csr: CertificateRequest,
-  { nodes }: EstRules<Code>,
+  { nodes, trust }: EstRules<Code>,
   contextOf: ContextOf,
 ): Subject<Code> {
   const listed = enrolmentOf(csr);
@@ -272,5 +273,6 @@ function byManifest<Code extends EnrolmentCode>(
   const context = contextOf(listed);
   checkEnrolment(enrolment, JOIN_METHOD.csr, context);
   checkManifest({ ...enrolment, index }, enrolment, nodes);
+  checkChosenScope(context, trust);
   return { context, deviceClass, names: [], code: undefined };
 }

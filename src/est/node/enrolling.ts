@@ -167,6 +167,8 @@ function rulesOf(
       ...committeeTrust(context, { committee, projection, expectIssued }, now),
       crlUrl: neededAuthority(projection, committee.generation).facts.crlUrl,
       lateRenewalUntil: naming.lateRenewalUntil,
+      givenScopeOf: naming.givenScopeOf,
+      hasHeldScope: (index, scope) => issued.certificates.hasScope(index, scope),
     },
     ledger: issuanceLedger(projection, finalised),
     now,

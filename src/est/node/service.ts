@@ -44,6 +44,7 @@ import { UseStore } from "./use-store.js";
 import type { RootStore } from "../../ca/node/issuing/root-store.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
 import {
+  BATCH_SCOPES,
   COMMON_NAMES,
   DNS_NAMES,
   IP_ADDRESSES,
@@ -186,8 +187,9 @@ export class EstService {
     const addresses = await RuleStore.ofPages(IP_ADDRESSES, ofRules);
     replication.add(commonNames.store, lateRenewals.store, dnsNames.store, addresses.store);
     const profileCells = await RuleStore.ofPages(PROFILE_CELLS, ofRules);
-    replication.add(profileCells.store);
-    const pages = { serials, commonNames, lateRenewals, dnsNames, addresses, profileCells };
+    const batchScopes = await RuleStore.ofPages(BATCH_SCOPES, ofRules);
+    replication.add(profileCells.store, batchScopes.store);
+    const pages = { serials, commonNames, lateRenewals, dnsNames, addresses, profileCells, batchScopes };
     const naming = new Naming({ ...options, ...pages, hostNames, settings });
     const proofs = rememberingValid(options.checks.device);
     return new EstService({

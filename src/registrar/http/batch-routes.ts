@@ -6,6 +6,7 @@ import { INDEX, WARNINGS } from "./device-schemas.js";
 import { LIMITS } from "./limits.js";
 import { ONBOARD } from "./onboard-route.js";
 import {
+  ALLOW_OVERLAP,
   BATCH,
   DEVICE_TERMS,
   FLEET,
@@ -62,6 +63,7 @@ const TERMS = s.object(
   {
     grant: GRANT,
     scopes: s.list("By default the scope of the batch", SCOPE, MAXIMUM_SCOPES),
+    allowOverlap: ALLOW_OVERLAP,
     maximumLifetimeSeconds: lifetime("Longest lifetime of certificates; by default that of the batch"),
     quota: QUOTA,
     graceSeconds: { ...lifetime("How long after its expiry a certificate can be renewed"), minimum: 1 },

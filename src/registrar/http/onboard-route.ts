@@ -5,6 +5,7 @@ import { INDEX, WARNINGS } from "./device-schemas.js";
 import { ADD_LIMITS } from "../line/limits.js";
 import { DRY_RUN, PROFILE_CHOICE, REVIEW } from "./profile-routes.js";
 import {
+  ALLOW_OVERLAP,
   BATCH,
   DEVICE_TERMS,
   FLEET,
@@ -42,7 +43,11 @@ export const ONBOARD: Route = route({
         "Add a device although its serial number equals that of a device that is not given, but for leading zeros or an exponent",
       ),
       tokenLifetimeSeconds: s.integer("Validity of new tokens; by default one day", 60, MAXIMUM_CODE_LIFETIME),
-      scope: SCOPE,
+      scope: {
+        ...SCOPE,
+        description: "Scope of the new devices; by default the fleet's, at first its name below the grant's group",
+      },
+      allowOverlap: ALLOW_OVERLAP,
       lifetimeSeconds: DEVICE_TERMS.lifetimeSeconds,
       deviceClass: DEVICE_TERMS.deviceClass,
       lastingNames: LASTING_NAMES,

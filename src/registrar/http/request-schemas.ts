@@ -18,6 +18,9 @@ export const DEVICE = s.text(
 export const SCOPE = s.text("A scope, such as grp:plant", MAXIMUM_SCOPE_LENGTH, "^(geo|grp):[a-z0-9/-]+$");
 export const KEY = s.text("A public key, PKCS#10 request or certificate, in PEM, hexadecimal or base64", 8_192);
 export const GRANT = s.integer("The grant to use, if there are several", 0, 0xffff_ffff);
+export const ALLOW_OVERLAP = s.boolean(
+  "Register a new fleet even if its group equals, contains or lies within that of another fleet",
+);
 export const QUOTA = s.integer("Certificates for each device in each period; by default 4", 1, 0xffff);
 export const LASTING_NAMES = s.list(
   "Addresses at which devices find a validator after all current ones have left",

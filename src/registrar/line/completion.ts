@@ -6,6 +6,7 @@ import { pause } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { encodeProvisioning } from "../../ca/client/provisioning/provisioning.js";
+import { giveBatchScope, hasNarrowerScope } from "../../fleet/batch-scope.js";
 import { updateDeviceSettings } from "../../fleet/device-settings.js";
 import { type CheckedCodeRequest, type GivenCode, sendCodes } from "../../fleet/enrolment-code.js";
 import { provisionings, writeProvisioning } from "../../fleet/factory.js";
@@ -75,6 +76,7 @@ export async function answersOf(
   const [records, context] = await Promise.all([batch.records(), provisioningOf(connection)]);
   // Names come first, since a device that has its code may enrol at once.
   const settings = await sendSettings(session, connection, fleet, mined);
+  const ofScope = await sendScope(session, connection, fleet, mined);
   const [codes] = await Promise.all([
     codesOf(session, connection, mined),
     writeProvisioning(batch.file, records, batch.facts, context, []),
@@ -101,7 +103,11 @@ export async function answersOf(
       refused,
       expires: given[0]?.expiry ?? null,
       missed: [...new Set([...settings.missed, ...failed.map(({ account }) => account)])],
-      warnings: [...problems.map(({ message }) => message), ...(firstBoot === "est" ? [ANY_KEY_WARNING] : [])],
+      warnings: [
+        ...problems.map(({ message }) => message),
+        ...ofScope,
+        ...(firstBoot === "est" ? [ANY_KEY_WARNING] : []),
+      ],
     });
   }
   return answers;
@@ -115,6 +121,17 @@ async function sendSettings(session: RegistrarSession, connection: Connection, f
   const unsent = report.problems.find(({ device }) => device === null);
   if (unsent !== undefined) throw unfinished(unsent.code, unsent.message);
   return report;
+}
+
+async function sendScope(
+  session: RegistrarSession,
+  { ledger, validators }: Connection,
+  fleetId: number,
+  { batch, fleet }: Mined,
+): Promise<string[]> {
+  const scoped = { ...batch.facts, fleetId, fleetScopes: fleet.policy.scopes };
+  if (!hasNarrowerScope(scoped)) return [];
+  return session.inTurn(({ registrar }) => giveBatchScope(ledger, validators, registrar, scoped));
 }
 
 /** Sends one list for each lifetime of codes. @returns the codes by index */

@@ -108,11 +108,12 @@ async function registerBatch(
   turn: RegistrarSession,
   ledger: MeshLedger,
   batch: string,
-  { name, grant, quota }: OnboardRequest,
+  { name, grant, quota, allowOverlap }: OnboardRequest,
   fleet: number | undefined,
 ): Promise<RegisterResult> {
   // The longest grace also for listed keys, since later devices of the fleet may have none with which to enrol again.
-  const place = batch === name ? { terms: { csr: false, grant, quota, graceSeconds: LIFETIMES.maximum } } : { fleet };
+  const terms = { csr: false, grant, quota, allowOverlap, graceSeconds: LIFETIMES.maximum };
+  const place = batch === name ? { terms } : { fleet };
   // Renumber only once the indexes are taken. Until then, the transaction of a killed call may still be mined.
   let rebase = false;
   try {

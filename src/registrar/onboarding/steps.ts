@@ -1,8 +1,7 @@
 /** The steps of `onboard`. Each reads the state first, so a repetition continues where a call has ended. */
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
-import { grantsAndFleets } from "../../fleet/grants.js";
 import { profileCautions } from "../../fleet/profiles/cautions.js";
-import { AUTHORISE_BY_NAME, sharedScopes } from "../../fleet/shared-scopes.js";
+import { expectSeparateFleet } from "../../fleet/shared-scopes.js";
 import { untilBatchIsFinal } from "../final-batch.js";
 import type { DeviceToken, OnboardResult } from "../operations/onboard-types.js";
 import { tighten } from "../operations/tighten.js";
@@ -10,7 +9,7 @@ import { keepProfile } from "../profiles/keeping.js";
 import type { RegistrarSession } from "../session.js";
 import { type Issuing, issueTokens, issuingFor } from "./issuing.js";
 import { compareWithFleet } from "./known-devices.js";
-import { namedFleet } from "./named-fleet.js";
+import { type NamedFleet, namedFleet } from "./named-fleet.js";
 import { registerNew } from "./new-devices.js";
 import type { OnboardPlan } from "./plan.js";
 import { previewProfile } from "./profile-check.js";
@@ -53,7 +52,7 @@ export async function onboardPlanned(session: RegistrarSession, plan: OnboardPla
     warnings: [
       ...differences.warnings,
       ...registered.flatMap((one) => one.warnings),
-      ...(registered.length > 0 ? [...(await scopeWarnings(session, fleet)), ...cautionsOf(plan)] : []),
+      ...(registered.length > 0 ? cautionsOf(plan) : []),
       ...warnings,
     ],
   };
@@ -62,15 +61,15 @@ export async function onboardPlanned(session: RegistrarSession, plan: OnboardPla
 async function rehearse(session: RegistrarSession, plan: OnboardPlan): Promise<OnboardResult> {
   const fleet = await namedFleet(session.folder, plan.request.name);
   const { changes, changedCells, warnings } = await compareWithFleet(session.folder, fleet.fleetId, plan);
+  if (fleet.fleetId === undefined) await rehearseScope(session, plan, fleet);
   const preview = await session.connected((connection) => previewProfile(session, connection, plan, fleet));
-  const overlaps = fleet.first === undefined ? await newScopeWarnings(session, plan) : [];
   const nothing = { added: 0, updated: 0, isChanged: false, tokens: [], missed: [] };
   return {
     fleet: fleet.fleetId ?? 0,
     ...nothing,
     changes,
     changedCells,
-    warnings: [...warnings, ...overlaps, ...cautionsOf(plan)],
+    warnings: [...warnings, ...cautionsOf(plan)],
     preview,
   };
 }
@@ -78,27 +77,18 @@ async function rehearse(session: RegistrarSession, plan: OnboardPlan): Promise<O
 const cautionsOf = ({ profile }: OnboardPlan): string[] =>
   profile === undefined ? [] : profileCautions(profile, true);
 
-async function scopeWarnings(session: RegistrarSession, fleet: number): Promise<string[]> {
-  const { fleets } = await session.connected(({ ledger }) => grantsAndFleets(ledger));
-  return warningsOf(sharedScopes(fleets, BigInt(fleet)));
-}
-
-/** Warns before a fleet's scope is permanent. */
-function newScopeWarnings(session: RegistrarSession, { request }: OnboardPlan): Promise<string[]> {
+/** Checks the scope of a new fleet, as its registration will. A missing grant is reported in the preview. */
+function rehearseScope(session: RegistrarSession, { request }: OnboardPlan, { first }: NamedFleet): Promise<void> {
   return session.connected(async ({ ledger }) => {
-    const scope = await scopeOf(ledger, session.account, request, undefined).catch((error: unknown) =>
-      hasCode(error, "no-grant") ? request.scope : Promise.reject(error),
-    );
-    const { fleets } = await grantsAndFleets(ledger);
-    const [next, policy] = [BigInt(fleets.size + 1), { scopes: scope === undefined ? [] : [scope] }];
-    return warningsOf(
-      sharedScopes(new Map<bigint, { policy: { scopes: readonly string[] } }>(fleets).set(next, { policy }), next),
-    );
+    const scope =
+      first?.scope ??
+      (await scopeOf(ledger, session.account, request, undefined).catch((error: unknown) =>
+        hasCode(error, "no-grant") ? request.scope : Promise.reject(error),
+      ));
+    if (scope === undefined || request.allowOverlap === true) return;
+    await expectSeparateFleet(ledger, [scope], first);
   });
 }
-
-const warningsOf = (overlap: string | undefined): string[] =>
-  overlap === undefined ? [] : [`${overlap}. ${AUTHORISE_BY_NAME}`];
 
 async function handOut(
   issuing: Issuing,

@@ -1,11 +1,11 @@
 /** The terms of a request's new devices. They default to those of `first`, the fleet's first batch. */
-import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { refused } from "../../base/statements/errors.js";
 import { scopeContains } from "../../base/statements/scope.js";
 import { nameSpaceOfScope } from "../../ca/core/names/name-grants.js";
 import { lifetimeForBudget } from "../../ca/core/outage-budget.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import type { BatchFacts } from "../../fleet/batch-folder.js";
+import { defaultScope } from "../../fleet/default-scope.js";
 import { grantOf } from "../../fleet/grants.js";
 import type { OnboardRequest } from "../operations/onboard-types.js";
 
@@ -23,7 +23,7 @@ export async function lifetimeOf(
 export async function scopeOf(
   ledger: MeshLedger,
   account: string,
-  { grant, scope }: OnboardRequest,
+  { name, grant, scope }: OnboardRequest,
   first: BatchFacts | undefined,
 ): Promise<string> {
   if (first !== undefined) return scope ?? first.scope;
@@ -31,18 +31,11 @@ export async function scopeOf(
     needed: scope === undefined ? [] : [scope],
   });
   const scopes = granted.scopes.filter((one) => !nameSpaceOfScope(one));
-  if (scope !== undefined) {
-    if (scopes.some((one) => scopeContains(one, scope))) return scope;
-    throw refused(
-      "scope-not-allowed",
-      `grant ${granted.grantId} has no scope that contains ${scope}`,
-      `Use one within ${scopes.join(", ")}.`,
-    );
-  }
-  if (scopes.length === 1) return scopes[0] as string;
-  throw new SwarmkeepError(`grant ${granted.grantId} has the scopes ${scopes.join(", ") || "of names only"}`, {
-    kind: "usage",
-    code: "option-missing",
-    advice: "Choose the devices' scope with --scope.",
-  });
+  if (scope === undefined) return defaultScope(scopes, name);
+  if (scopes.some((one) => scopeContains(one, scope))) return scope;
+  throw refused(
+    "scope-not-allowed",
+    `grant ${granted.grantId} has no scope that contains ${scope}`,
+    `Use one within ${scopes.join(", ")}.`,
+  );
 }

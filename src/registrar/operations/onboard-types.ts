@@ -9,7 +9,7 @@ import type { FleetTerms } from "./register-types.js";
 
 /**
  * Needs `devices`, `inventory` or `reissue`. The terms apply only to new devices, and default to those of the fleet's
- * first ones. `grant` and `quota` apply only to a new fleet.
+ * first ones. `grant`, `quota` and `allowOverlap` apply only to a new fleet.
  */
 export interface OnboardRequest
   extends
@@ -17,13 +17,13 @@ export interface OnboardRequest
       ProvisionRequest,
       "inventory" | "columns" | "sheet" | "encoding" | "lifetimeSeconds" | "deviceClass" | "lastingNames"
     >,
-    Pick<FleetTerms, "grant" | "quota">,
+    Pick<FleetTerms, "grant" | "quota" | "allowOverlap">,
     Pick<Confined, "orderedBy"> {
   /** The fleet's name in this folder: 1 to 56 letters, digits, dots, hyphens and underscores. */
   readonly name: string;
   /** Up to 50,000 devices, as in `inventory`. Either all have a key, or none has: they then make it when they join. */
   readonly devices?: readonly NewDevice[] | undefined;
-  /** The scope of the devices' certificates; for a new fleet by default that of the grant. */
+  /** The scope of the devices' certificates; for a new fleet by default its name below the grant's group. */
   readonly scope?: string | undefined;
   /** The validity of new tokens: from a minute to 30 days, and one day by default. */
   readonly tokenLifetimeSeconds?: number | undefined;

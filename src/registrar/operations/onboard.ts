@@ -13,7 +13,7 @@ import type { OnboardRequest, OnboardResult } from "./onboard-types.js";
  *   `name-not-allowed`, `other-profile`, `profile-disputed`, `folder-outdated`, and the errors of `register`
  * @example
  * ```ts
- * const request = { name: "gateways", scope: "grp:city", devices: [{ serialNumber: "GW-1" }] };
+ * const request = { name: "gateways", scope: "geo:u33d", devices: [{ serialNumber: "GW-1" }] };
  * const { tokens } = await onboard(session, request);
  * tokens.map(({ serialNumber }) => serialNumber); // => ["GW-1"]
  * (await onboard(session, request)).isChanged; // => false

@@ -11,7 +11,7 @@ import type { ListSource } from "../../fleet/inventory/list-source.js";
 export interface ProvisionRequest {
   /** The name of the new batch: 1 to 64 letters, digits, dots, hyphens and underscores. */
   readonly batch: string;
-  /** The scope of the devices' certificates, such as `grp:plant`. */
+  /** The scope of the devices' certificates, such as `grp:plant/meters`. */
   readonly scope: string;
   /** The lifetime of the devices' certificates; one day by default. */
   readonly lifetimeSeconds?: number | undefined;

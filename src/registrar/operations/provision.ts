@@ -10,9 +10,9 @@ import type { ProvisionRequest, ProvisionResult } from "./provision-types.js";
  * @example
  * ```ts
  * const devices = [{ serialNumber: "P-1", name: "pump", columns: { site: "Berlin" } }, { serialNumber: "P-2" }];
- * const batch = await provision(session, { batch: "pumps", scope: "grp:city", devices, firstBoot: "agent" });
+ * const batch = await provision(session, { batch: "pumps", scope: "geo:u33d", devices, firstBoot: "agent" });
  * batch.count; // => 2
- * await provision(session, { batch: "pumps", scope: "grp:city", devices }); // throws "batch-exists"
+ * await provision(session, { batch: "pumps", scope: "geo:u33d", devices }); // throws "batch-exists"
  * ```
  */
 export async function provision(session: RegistrarSession, request: ProvisionRequest): Promise<ProvisionResult> {

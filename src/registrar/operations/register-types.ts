@@ -7,6 +7,8 @@ export interface FleetTerms {
   readonly grant?: number | undefined;
   /** By default the scope of the batch. */
   readonly scopes?: readonly string[] | undefined;
+  /** Registers the fleet even if one of its groups equals, contains or lies within that of another fleet. */
+  readonly allowOverlap?: boolean | undefined;
   /** The longest lifetime of certificates; by default that of the batch. */
   readonly maximumLifetimeSeconds?: number | undefined;
   /** Certificates for each device in each period; 4 by default. */

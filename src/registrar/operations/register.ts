@@ -14,13 +14,13 @@ import type { RegisterRequest, RegisterResult } from "./register-types.js";
  * Registers a batch, completes its deliveries, and sends its keys and names to the validators. A repeated call pays
  * nothing, and completes an interrupted one.
  * @throws SwarmkeepError `no-batch`, `base-moved`, `no-grant`, `grant-used-up`, `no-such-fleet`, `x509-not-offered`,
- *   `option-unused`, `compromised-key`, `folder-locked`, `folder-outdated`; errors of the ledger
+ *   `scope-overlap`, `option-unused`, `compromised-key`, `folder-locked`, `folder-outdated`; errors of the ledger
  * @example
  * ```ts
- * await provision(session, { batch: "meters", scope: "grp:city", identityKeys: 3 });
+ * await provision(session, { batch: "meters", scope: "geo:u33d", identityKeys: 3 });
  * const { fleet, count } = await register(session, { batch: "meters", terms: { quota: 8 } });
  * count; // => 3
- * await provision(session, { batch: "meters-2", scope: "grp:city", identityKeys: 1 });
+ * await provision(session, { batch: "meters-2", scope: "geo:u33d", identityKeys: 1 });
  * (await register(session, { batch: "meters-2", fleet })).batchNumber; // => 1
  * (await register(session, { batch: "meters-2", fleet })).gasUsed; // => null
  * ```

@@ -47,6 +47,17 @@ for (const form of FORMS) {
       }
     });
 
+    it("refuses an enrolment into another fleet's narrower group, but renews a certificate that has it", async () => {
+      const beside = (scope: string) => ({
+        ...ledgerWith(),
+        fleets: () => [{ fleetId: 9n, policy: { scopes: [scope] } }],
+      });
+      expect(await form.enrol({}, beside("grp:plant/line-2"))).to.equal("scope-not-allowed");
+      expect(await form.renew({}, beside("grp:plant/line-2"))).to.equal("done");
+      for (const scope of ["grp:plant", "grp:plant/line", "grp:plant/line-2/press"])
+        expect(await form.enrol({}, beside(scope)), scope).to.equal("done");
+    });
+
     it("refuses a request whose start time, period or serial counter is out of range", async () => {
       expect(await form.enrol({ notBefore: NOW + 61 })).to.equal("clock-skew");
       expect(await form.enrol({ notBefore: NOW - 61 })).to.equal("clock-skew");

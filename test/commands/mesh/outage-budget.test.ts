@@ -67,7 +67,7 @@ describe("a mesh that survives an outage of a day", () => {
   it("gives new fleets certificates that outlast it, and names fleets that fall short", async () => {
     const { session } = world;
     const add = (serialNumber: string, lifetimeSeconds?: number) =>
-      onboard(session, { name: "gateways", scope: "grp:city", devices: [{ serialNumber }], lifetimeSeconds });
+      onboard(session, { name: "gateways", scope: "geo:u33", devices: [{ serialNumber }], lifetimeSeconds });
     const named = async (): Promise<string> => {
       const own = { account: session.account, path: session.folder };
       return JSON.stringify(await session.connected(({ ledger }) => checkLifetimes(ledger, own)));
@@ -75,9 +75,7 @@ describe("a mesh that survives an outage of a day", () => {
     const { fleet, warnings } = await add("A");
     const policy = await session.connected(({ ledger }) => policyOf(ledger, fleet));
     expect(policy.maximumLifetime).to.equal(74 * 3_600);
-    // The fixture's fleet has the whole scope of the grant, so every further fleet overlaps it.
-    expect(warnings).to.have.length(1);
-    expect(warnings[0]).to.include("share the scope grp:city");
+    expect(warnings).to.deep.equal([]);
     expect(await named())
       .to.include("fleet 1 ")
       .and.not.to.include(`fleet ${fleet} `);

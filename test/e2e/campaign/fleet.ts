@@ -23,7 +23,7 @@ export async function createFleet(
 ): Promise<Fleet> {
   const data = `--data=${registrar.folder.path}`;
   await succeed(["fleet", "provision", name, data, `--identity-keys=${size}`, `--scope=${SCOPE}`]);
-  await succeed(["fleet", "register", name, data, `--quota=${quota}`]);
+  await succeed(["fleet", "register", name, data, `--quota=${quota}`, "--allow-overlap"]);
   let used = 0;
   return {
     quota,

@@ -14,6 +14,7 @@ import {
   onboard,
   openRegistrar,
   provision,
+  register,
 } from "../../../src/api/registrar.js";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { writeAccountKeystore } from "../../../src/base/runtime/account-keystore.js";
@@ -26,14 +27,20 @@ import type { Validators } from "../../../src/ca/client/swarm-signature.js";
 import { encodeOwnCapabilities } from "../../../src/base/compat/peer.js";
 import { decodeEnrolmentCodes } from "../../../src/ca/core/enrolment-codes.js";
 import { hasSignedUses } from "../../../src/ca/core/first-boot.js";
+import { BATCH_SCOPES, decodeDevicePage, decodeDevicePages } from "../../../src/ca/core/names/device-page.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
-import { checkFleetScopes } from "../../../src/commands/doctor/fleet-scopes.js";
 import { TOKEN_FILE_LIMITS } from "../../../src/commands/fleet/token-file.js";
+import { checkFleetScopes } from "../../../src/commands/doctor/fleet-scopes.js";
 import { policyOf } from "../../../src/fleet/fleet-policy.js";
 import { openInventory } from "../../../src/fleet/inventory/inventory.js";
 import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
 import { LedgerError } from "../../../src/ledger/errors.js";
 import { TransactionSender } from "../../../src/ledger/sender.js";
+import { isBelowWholeGrant } from "../../../src/local/own-scopes.js";
+import { type DeviceOrder, placeFor } from "../../../src/local/single-fleet.js";
+import { BLANK } from "../../../src/registrar/audit/entries.js";
+import { AuditStore } from "../../../src/registrar/audit/store.js";
+import { confirmBatchScopes } from "../../../src/registrar/batch-scopes.js";
 import { Connections } from "../../../src/registrar/connections.js";
 import { ONBOARD } from "../../../src/registrar/http/onboard-route.js";
 import { inOfficeSince, isStranded } from "../../../src/registrar/onboarding/stranded.js";
@@ -43,7 +50,7 @@ import { PASSPHRASE } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { REGISTRAR } from "../../committee/client/mesh-ledger.js";
 import { type Mesh, SCOPES, word } from "../../contracts/mesh.js";
-import { revoke } from "../../contracts/move-fixture.js";
+import { giveGrant, revoke } from "../../contracts/move-fixture.js";
 import { POLICY, withFleet } from "../../contracts/shard-map-fixture.js";
 import { codeOf, errorOf } from "../../errors.js";
 import { type Served, serve } from "../../ledger/support/serve.js";
@@ -53,7 +60,7 @@ const publicKey = (): string =>
   generateKeyPairSync("ed25519").publicKey.export({ format: "pem", type: "spki" }) as string;
 const requestOf = (name: string, ...serials: string[]): OnboardRequest => ({
   name,
-  scope: "grp:city",
+  scope: "geo:u33",
   devices: serials.map((serialNumber) => ({ serialNumber })),
 });
 
@@ -66,6 +73,7 @@ describe("adding devices with join tokens", () => {
   let members: "working" | "updated" | "outdated" | "refusing to tighten" | "refusing codes";
   let uploads = 0;
   let lastUpload: Uint8Array;
+  const givenScopes: string[] = [];
 
   const nonce = (): Promise<number> => mesh.registrar.getNonce();
 
@@ -74,6 +82,10 @@ describe("adding devices with join tokens", () => {
     if (method === "GET" && members === "outdated") return { body: encodeCbor([]) };
     if (path === CA_PATH.abilities && members === "updated") return { body: encodeOwnCapabilities() };
     if (path === CA_PATH.firstBootBatches) return { body: encodeCbor(null) };
+    if (path === CA_PATH.batchScopes && members !== "outdated") {
+      givenScopes.push(...decodeDevicePages(body).map((page) => decodeDevicePage(page, BATCH_SCOPES).values.join("")));
+      return { body: encodeCbor(null) };
+    }
     if (path !== CA_PATH.enrolmentCodes || members === "refusing codes") throw refused("stub", "not now", "Wait.");
     uploads++;
     lastUpload = body;
@@ -232,7 +244,7 @@ describe("adding devices with join tokens", () => {
         name,
         `--data=${session.folder}`,
         `--inventory=${list}`,
-        "--scope=grp:city",
+        "--scope=geo:u33",
         "--json",
       ];
       const { stdout, stderr } = await swarmkeepInProcess([...words, ...more]);
@@ -264,7 +276,7 @@ describe("adding devices with join tokens", () => {
     const words = ["fleet", "add", name, `--data=${session.folder}`, `--inventory=${list}`, `--out=${out}`];
     const add = async (content: string, ...more: string[]) => {
       await writeFile(list, content);
-      return swarmkeepInProcess([...words, `--scope=grp:city/${name}`, ...more]);
+      return swarmkeepInProcess([...words, "--scope=geo:u33", ...more]);
     };
     return { add, out };
   }
@@ -423,17 +435,114 @@ describe("adding devices with join tokens", () => {
     expect(await nonce()).to.equal(before);
   });
 
-  it("warns of fleets whose scope contains another's, when devices are added and in the checks of doctor", async () => {
-    const warningsOf = async (name: string, scope: string) => {
-      const { fleet, warnings } = await onboard(session, { ...requestOf(name, "W-1"), scope });
-      return { fleet, warning: warnings.join() };
-    };
-    const outer = await warningsOf("outer", "geo:u33d");
-    const inner = await warningsOf("inner", "geo:u33dc");
-    const overlap = `the scope geo:u33d of fleet ${outer.fleet} contains geo:u33dc of fleet ${inner.fleet}`;
-    expect(inner.warning).to.contain(overlap).and.to.contain("by name");
-    const findings = await session.connected(({ ledger }) => checkFleetScopes(ledger, session.account));
-    expect(findings.find(({ message }) => message.includes(overlap))?.advice).to.contain("sibling scope");
+  describe("the scopes of new fleets", () => {
+    const inGrant = (name: string, grant: number, scope?: string) => ({ ...requestOf(name, "W-1"), grant, scope });
+    const scopesOf = async ({ fleet }: { fleet: number }) =>
+      (await session.connected(({ ledger }) => policyOf(ledger, fleet))).scopes;
+    const fleetCommand = (words: string) =>
+      swarmkeepInProcess(["fleet", ...words.split(" "), `--data=${session.folder}`]);
+    const advice = async (): Promise<string> =>
+      JSON.stringify(
+        await session.connected(({ ledger }) => checkFleetScopes(ledger, session.account, session.folder)),
+      );
+
+    async function granted(scope: string): Promise<number> {
+      await giveGrant(mesh, session.account, { scopes: [scope] });
+      return Number(await mesh.fleets.grantCount());
+    }
+
+    it("a new fleet gets its name below its grant's group, keeps it, and needs a scope under an area", async () => {
+      const grant = await granted("grp:mill");
+      const first = await onboard(session, inGrant("Doors", grant));
+      expect(await scopesOf(first)).to.deep.equal(["grp:mill/doors"]);
+      const again = await onboard(session, { ...requestOf("Doors", "W-2"), scope: undefined });
+      expect(again).to.include({ fleet: first.fleet, added: 1 });
+      const inArea = inGrant("area", await granted("geo:u33d"));
+      for (const dryRun of [true, false])
+        expect(await codeOf(onboard(session, { ...inArea, dryRun }))).to.equal("option-missing");
+    });
+
+    it("every way to found a fleet refuses an overlap before it pays, unless it is allowed", async () => {
+      const grant = await granted("grp:yard");
+      await onboard(session, inGrant("gate.s", grant));
+      const list = join(await scratchFolder(), "list.csv");
+      await writeFile(list, "serial\nW-1\n");
+      await provision(session, { batch: "yard", scope: "grp:yard", devices: [{}], firstBoot: "agent" });
+      const [before, add] = [await nonce(), `add gate_s --grant=${grant} --inventory=${list} --out=${list}.out`];
+      for (const scope of [undefined, "grp:yard", "grp:yard/gate-s/north"])
+        for (const dryRun of [true, false])
+          expect(await codeOf(onboard(session, { ...inGrant("GATE-S", grant, scope), dryRun }))).to.equal(
+            "scope-overlap",
+          );
+      for (const words of [add, `${add} --dry-run`, "register yard"])
+        expect((await fleetCommand(words)).stderr, words).to.match(/scope-overlap[^]*--allow-overlap/);
+      expect(await nonce()).to.equal(before);
+      for (const words of ["register yard", `${add} --dry-run`, add])
+        expect((await fleetCommand(`${words} --allow-overlap`)).code, words).to.equal(0);
+      for (const words of ["register yard", add]) expect((await fleetCommand(words)).code, words).to.equal(0);
+      expect(await advice()).to.match(/fleets \d+, \d+ share the scope grp:yard\/gate-s/);
+    });
+
+    it("a fleet of another registrar counts as an overlap", async () => {
+      const [other, scopes] = [mesh.stranger, ["grp:shared"]];
+      await giveGrant(mesh, other.address, { scopes });
+      const base = Math.ceil(Number(await mesh.fleets.nextIndex()) / 256) * 256;
+      await mesh.fleets
+        .connect(other)
+        .registerFleet(await mesh.fleets.grantCount(), scopes, { ...POLICY, scopes }, word(7), base, 1);
+      expect(await codeOf(onboard(session, inGrant("ours", await granted("grp:shared"))))).to.equal("scope-overlap");
+      const isBelow = session.connected(({ ledger }) => isBelowWholeGrant(ledger, session.account, "grp:shared/ours"));
+      expect(await isBelow).to.equal(false);
+    });
+
+    it("the registrar confirms a batch's narrower scope, and doctor lists devices in another fleet's group", async () => {
+      const grant = await granted("grp:port");
+      const { fleet } = await onboard(session, inGrant("port", grant, "grp:port"));
+      const cranes = await onboard(session, { ...inGrant("cranes", grant), allowOverlap: true });
+      const append = async (batch: string) => {
+        await provision(session, { batch, scope: `grp:port/cranes/${batch}`, devices: [{}], firstBoot: "agent" });
+        return register(session, { batch, fleet });
+      };
+      givenScopes.length = 0;
+      const { base } = await append("east");
+      members = "outdated";
+      expect((await append("west")).warnings.join()).to.contain("may be refused grp:port/cranes/west");
+      members = "working";
+      for (let round = 0; round < 2; round++) expect(await confirmBatchScopes(session)).to.deep.equal([]);
+      // Once to each of the four members.
+      expect(givenScopes).to.deep.equal(["east", "west"].flatMap((name) => Array(4).fill(`grp:port/cranes/${name}`)));
+      const group = `in the group of fleet ${cranes.fleet}`;
+      expect(await advice())
+        .to.contain(`in the batch east, were given the scope grp:port/cranes/east, ${group}`)
+        .and.to.contain(`devices of fleet ${fleet} hold are unknown`);
+      const entry = {
+        ...BLANK,
+        type: "issuance",
+        id: "c1",
+        time: 1,
+        fleet,
+        device: base,
+        scope: "grp:port/cranes",
+      } as const;
+      await AuditStore.use(session.registrar.folder, (store) => store.add([entry], (one) => one, 0));
+      expect(await advice()).to.contain(`devices ${base} of fleet ${fleet} hold the scope grp:port/cranes, ${group}`);
+    });
+
+    it("device new founds one fleet below a fleet that has the whole grant, and appends to it", async () => {
+      const order = { batch: "single.a", isNew: true, scope: undefined, fleetId: undefined, allowOverlap: false };
+      const place = (changes: Partial<DeviceOrder> = {}) =>
+        session.connected(({ ledger }) => placeFor(ledger, session.registrar, { ...order, ...changes }));
+      const { wanted, words } = await place();
+      expect([wanted, ...words]).to.deep.equal(["grp:city/single", "register", "single.a", "--allow-overlap"]);
+      await provision(session, { batch: "single.a", scope: wanted, devices: [{}], firstBoot: "agent" });
+      const { fleet } = await register(session, { batch: "single.a", terms: { allowOverlap: true } });
+      const appended = { wanted, words: ["append", "single.b", "--fleet", String(fleet)] };
+      for (const fleetId of [undefined, fleet])
+        expect(await place({ batch: "single.b", fleetId })).to.deep.equal(appended);
+      expect((await place({ isNew: false, scope: "grp:city/other" })).wanted).to.equal(wanted);
+      for (const scope of ["grp:city", "grp:city/single/north"])
+        expect(await codeOf(place({ batch: "single.b", scope }))).to.equal("scope-overlap");
+    });
   });
 
   it("continues with batches of a previous registrar, whose devices get no unasked token", async () => {

@@ -51,6 +51,7 @@ const at = (serialNumber: string, Site = "Rome") => ({ serialNumber, columns: { 
 const requestOf = (name: string, profile?: ProfileChoice, devices = [at(`${name}-1`)]): OnboardRequest => ({
   name,
   scope: "grp:city",
+  allowOverlap: true,
   grant: 1,
   profile,
   devices,
@@ -230,14 +231,12 @@ describe("the profile of a registrar's fleet", () => {
     expect((await run("profile", "named")).stdout).to.match(/left out[^]*"O=meters"/);
   });
 
-  it("warns in a dry run of a shared scope, a reserved group, a URI that Go refuses, and a usage that no agent gets", async () => {
+  it("warns in a dry run of a reserved group, a URI that Go refuses, and a usage that no agent gets", async () => {
     const warningsOf = async (fields: object) => {
       const profile = { extendedKeyUsages: ["clientAuth"], ...fields };
       return (await onboard(session, { ...requestOf("cautious", profile), dryRun: true })).warnings.join();
     };
-    expect(await warningsOf({ uris: [{ prefix: "https://plc.example/", column: "serial" }] })).to.match(
-      /^fleets .* share the scope grp:city[^]*admit-one-fleet\)\.$/,
-    );
+    expect(await warningsOf({ uris: [{ prefix: "https://plc.example/", column: "serial" }] })).to.equal("");
     expect(await warningsOf({ subject: [{ attribute: "O", value: "system:masters" }] })).to.contain("by Kubernetes");
     for (const value of ["urn:example:plc", "opc.tcp://10.0.0.1:4840/plc"])
       expect(await warningsOf({ uris: [{ value }] })).to.contain("programs in Go");
@@ -281,10 +280,17 @@ describe("the profile of a registrar's fleet", () => {
     const folder = await scratchFolder();
     const [file, list] = [join(folder, "sited.json"), join(folder, "list.csv")];
     await Promise.all([writeFile(file, JSON.stringify(SITED)), writeFile(list, "serial,Site\nF-1,Graz\n")]);
-    const words = ["add", "filed", "--grant=1", "--scope=grp:city", `--inventory=${list}`, `--out=${folder}/out.csv`];
+    const words = [
+      "add",
+      "filed",
+      "--grant=1",
+      "--scope=grp:city",
+      "--allow-overlap",
+      `--inventory=${list}`,
+      `--out=${folder}/out.csv`,
+    ];
     const dry = await run(...words, `--profile=${file}`, "--dry-run");
     expect(dry.stdout).to.match(/L=Graz\n[^]*clientAuth\n.*nothing was stored/);
-    expect(dry.stderr).to.contain("share the scope grp:city");
     expect((await run(...words, `--profile=${file}`)).stdout).to.contain("profile      custom\ndevices      1 added");
     await writeFile(list, "serial,Site\nF-1,Graz\nF-2,\n");
     expect((await run(...words, "--dry-run")).stderr).to.contain("list.csv: line 3: subject[0] needs a cell");

@@ -56,7 +56,7 @@ describe("a device's identity through replacements", () => {
       name: `pump-${n}`,
       columns: { Site: `hall ${n}` },
     }));
-    const added = await onboard(session, { name: "pumps", scope: "grp:city", devices });
+    const added = await onboard(session, { name: "pumps", scope: "geo:u33", devices });
     [fleet, base] = [added.fleet, added.tokens[0]!.index];
     const log = createLogger({ name: "api", destination: { write: () => undefined } });
     api = await startApi(session, { host: "127.0.0.1", port: 0 }, log);
@@ -189,7 +189,7 @@ describe("a device's identity through replacements", () => {
     let meter: number;
     before(async () => {
       const devices = [{ serialNumber: "9000" }];
-      await provision(session, { batch: "meters", scope: "grp:city", firstBoot: "est", devices });
+      await provision(session, { batch: "meters", scope: "geo:u33", firstBoot: "est", devices });
       ({ base: meter } = await register(session, { batch: "meters" }));
     });
 

@@ -6,6 +6,7 @@ import { type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/c
 import { isAddressText } from "../../../base/encoding/ip-address.js";
 import { isHostName } from "../../../base/encoding/x509/name-spaces.js";
 import { isWithin } from "../../../base/encoding/x509/x509-names.js";
+import { isScope } from "../../../base/statements/scope.js";
 import { NAME_SUFFIX } from "../../../base/statements/x509.js";
 import { bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { CA_PATH } from "../paths.js";
@@ -79,6 +80,14 @@ export const LATE_RENEWALS: PageKind = {
   what: "times for late renewals",
   path: CA_PATH.lateRenewals,
   isValue: (value) => /^[1-9][0-9]{0,11}$/.test(value),
+};
+
+/** The value of a batch's first device is the scope that the registrar has given to the whole batch. */
+export const BATCH_SCOPES: PageKind = {
+  name: "batch-scopes",
+  what: "scopes of batches",
+  path: CA_PATH.batchScopes,
+  isValue: isScope,
 };
 
 export const PROFILE_CELLS: PageKind = {

@@ -34,7 +34,8 @@ import { PooledSignatures } from "../../../base/runtime/pooled-signatures.js";
 import { type IssuingOptions, issuanceLedger } from "./issuing.js";
 import { type JudgedCertificate, prepareClaim } from "./pipeline.js";
 
-export interface IssueOptions extends IssuingOptions, Pick<IssuanceTrust, "namingOf" | "lateRenewalUntil"> {
+export interface IssueOptions
+  extends IssuingOptions, Pick<IssuanceTrust, "namingOf" | "lateRenewalUntil" | "givenScopeOf"> {
   /** The codes of devices that make their key at first boot; without them, none is valid. */
   readonly codes?: {
     readonly find: FindCode;
@@ -139,6 +140,8 @@ export function judgingState(options: IssueOptions): JudgingState {
     isUncertified: authority === undefined,
     namingOf: options.namingOf,
     lateRenewalUntil: options.lateRenewalUntil,
+    givenScopeOf: options.givenScopeOf,
+    hasHeldScope: (index: number, scope: string) => issued.certificates.hasScope(index, scope),
     findCode: options.codes?.find,
   };
   const memory = { nodes, hasSigned: (index: number, message: Uint8Array) => issued.hasSigned(index, message) };

@@ -1,9 +1,10 @@
 /**
  * Looks up what registrars have signed about single devices: host name rules, serial numbers, common names, host
- * names, addresses, permissions for late renewal (docs/protocol/est.md, section 6), and their fleets' profiles.
+ * names, addresses, scopes, permissions for late renewal (docs/protocol/est.md, section 6), and their fleets' profiles.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { encodeCbor } from "../../../base/encoding/cbor.js";
+import type { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { DEFAULT_SETTINGS } from "../../core/fleet-settings.js";
 import { type ProfileInputs, expectServerProfile } from "../../core/profiles/device-profile.js";
@@ -17,6 +18,7 @@ import {
   PAGE_DEVICES,
   pageOf,
   valueIn,
+  BATCH_SCOPES,
   COMMON_NAMES,
   DNS_NAMES,
   IP_ADDRESSES,
@@ -36,7 +38,13 @@ import type { SettingsStore } from "./settings-store.js";
 
 const SILENCE_SECONDS = 60;
 /** The refusals of an agent's request that a missed record can cause. */
-const OF_MISSED_RECORDS = ["common-name-differs", "profile-differs", "name-not-allowed", "grace-over"];
+const OF_MISSED_RECORDS = [
+  "common-name-differs",
+  "profile-differs",
+  "name-not-allowed",
+  "grace-over",
+  "scope-not-allowed",
+];
 
 /** Spares each ACME challenge a comparison with every value of a registrar that may have a million devices. */
 const valueSets = new WeakMap<DevicePage, ReadonlySet<string>>();
@@ -55,6 +63,7 @@ export interface NamingOptions extends Pick<IssuingOptions, "signingStatus" | "r
   readonly dnsNames: RuleStore<DevicePage>;
   readonly addresses: RuleStore<DevicePage>;
   readonly profileCells: RuleStore<DevicePage>;
+  readonly batchScopes: RuleStore<DevicePage>;
   readonly settings: Pick<SettingsStore, "of" | "find">;
 }
 
@@ -69,7 +78,7 @@ export class Naming {
 
   /** The store for each kind of page. */
   get pages(): ReadonlyMap<PageKind, RuleStore<DevicePage>> {
-    const { serials, commonNames, lateRenewals, dnsNames, addresses, profileCells } = this.#options;
+    const { serials, commonNames, lateRenewals, dnsNames, addresses, profileCells, batchScopes } = this.#options;
     return new Map([
       [SERIALS, serials],
       [COMMON_NAMES, commonNames],
@@ -77,12 +86,20 @@ export class Naming {
       [DNS_NAMES, dnsNames],
       [IP_ADDRESSES, addresses],
       [PROFILE_CELLS, profileCells],
+      [BATCH_SCOPES, batchScopes],
     ]);
   }
 
   /** Returns the time until which a device may renew after its grace; 0 without such a permission. */
   readonly lateRenewalUntil = (index: number): number =>
     Number(valueIn(this.#options.lateRenewals.find(pageOf(index))?.rule, index) ?? 0);
+
+  /** Returns the scope that the registrar has signed for a device's batch. */
+  readonly givenScopeOf = (index: number): string | undefined => {
+    const { batchScopes, signingStatus } = this.#options;
+    const base = Number(signingStatus.projection.batchOf(BigInt(index))?.base ?? index);
+    return valueIn(batchScopes.find(pageOf(base))?.rule, base);
+  };
 
   #commonName(index: number): string | undefined {
     return valueIn(this.#options.commonNames.find(pageOf(index))?.rule, index);
@@ -261,6 +278,8 @@ export class Naming {
     const isKnownName = commonName === undefined || commonName === this.#commonName(index);
     if (isRefusal(error, "common-name-differs") && isKnownName) return false;
     if (isRefusal(error, "profile-differs") && profileHash === undefined) return false;
+    // A scope outside the fleet's is refused before any signature is checked, and no page changes that.
+    if (isRefusal(error, "scope-not-allowed") && (error as SwarmkeepError).details["group"] === undefined) return false;
     return this.learn(index);
   }
 
@@ -274,6 +293,7 @@ export class Naming {
     const known = (): unknown[] => [
       hostNames.find(fleetId),
       settings.find(fleetId),
+      this.givenScopeOf(index),
       ...[...this.pages.values()].map((book) => book.find(pageOf(index))),
     ];
     const before = known();

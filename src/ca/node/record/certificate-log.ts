@@ -27,6 +27,7 @@ import {
 import {
   REVOCATION_START,
   type RevocationNote,
+  detailsIn,
   isReenrolmentNote,
   isRequestNote,
   revocationNote,
@@ -158,6 +159,16 @@ export class CertificateLog {
   /** Returns a device's certificates and marks. Notes are left out, since a certificate can have over a hundred. */
   ofDevice(index: number): readonly Entry[] {
     return this.#all.ofDevice(index, NO_NOTES);
+  }
+
+  /** Whether a kept certificate of a device has this scope. Those of its ACME credentials belong to servers. */
+  hasScope(index: number, scope: string): boolean {
+    const entries = this.#all.ofDevice(index);
+    const detailsOf = detailsIn(entries);
+    return entries.some((entry) => {
+      const details = isMark(entry) ? undefined : detailsOf(entry);
+      return details?.scope === scope && details.proof !== "acme-credential";
+    });
   }
 
   has(entry: Entry): boolean {

@@ -98,6 +98,7 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "POST /v1/stored-pages": by("registrar"),
   "POST /v1/dns-names": by("registrar"),
   "POST /v1/ip-addresses": by("registrar"),
+  "POST /v1/batch-scopes": by("registrar"),
   "POST /v1/late-renewals": by("registrar"),
   "POST /v1/factory-keys": by("registrar"),
   "POST /v1/issued": by("registrar"),

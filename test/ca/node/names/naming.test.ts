@@ -20,6 +20,7 @@ function newMember() {
     dnsNames: book,
     addresses: book,
     profileCells: book,
+    batchScopes: book,
     settings: { ...book, of: () => DEFAULT_SETTINGS },
     nowSeconds: () => NOW,
     signingStatus: { projection: { batchOf: () => undefined } },
@@ -63,7 +64,10 @@ function memberWithLists(revoked: readonly number[] = []) {
   const bitmap = { isRevoked: (index: number) => revoked.includes(index) };
   const naming = new Naming({
     ...Object.fromEntries(
-      ["hostNames", "serials", "commonNames", "lateRenewals", "profileCells"].map((name) => [name, bookOf()]),
+      ["hostNames", "serials", "commonNames", "lateRenewals", "profileCells", "batchScopes"].map((name) => [
+        name,
+        bookOf(),
+      ]),
     ),
     settings: { ...bookOf(), of: () => DEFAULT_SETTINGS },
     dnsNames: bookOf([0, "", "pump.example.test"], [4, "www.example.test"]),
