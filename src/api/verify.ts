@@ -378,6 +378,7 @@ export type {
 } from "../ca/core/profiles/profile.js";
 export type { SubjectAttribute } from "../ca/core/profiles/subject-attributes.js";
 export { KEY_USAGES, type KeyUsage, type NamedUsages } from "../ca/core/profiles/usages.js";
+export type { ExpectedAttestation } from "../ca/core/expected-attestation.js";
 export type { ScopeRequirement } from "../ca/core/required-scope.js";
 export type { RequestSignature } from "../ca/core/x509/csr-signature.js";
 export type { LeafFields } from "../ca/core/x509/x509-leaf.js";

@@ -8,8 +8,11 @@ import { join } from "node:path";
 import type { Agent } from "../device/agent.js";
 import { readDelivery, readShardRoot } from "../ca/client/provisioning/keystore.js";
 import { initDevice, openDevice } from "../device/open.js";
-import { readProvisioning } from "../device/store.js";
+import { readDeviceFiles, readProvisioning } from "../device/store.js";
 import { setAppraisalPolicy } from "../attestation/client/attestation-log.js";
+import { decodePolicy } from "../attestation/evidence/policy.js";
+import { formatPolicyFile } from "../attestation/evidence/policy-file.js";
+import { writeAtomically } from "../base/runtime/atomic-file.js";
 import { readDeliveredTrust } from "../ca/client/provisioning/delivered-keys.js";
 import { provisionBatch, range, writeProvisioning } from "../fleet/factory.js";
 import { nextBase, registerFleet } from "../fleet/registrar.js";
@@ -30,6 +33,7 @@ import { ORDER } from "./shard-story.js";
 import type { Workspace } from "../local/workspace.js";
 import { deviceRoot } from "../shards/keys/derivation.js";
 
+const POLICY_FILE = "kiosk-policy.json";
 const NAME = "kiosk";
 
 /** Creates the kiosk's machine, which takes a few seconds for the keys of a TPM. */
@@ -90,6 +94,13 @@ export async function tellAttestationStory(
   return { shows: "The kiosk's attestation records", path: `/attestation/${agent.provisioning.index}` };
 }
 
+/** Returns the arguments of `attest verify` for the kiosk's record. */
+export async function kioskRecord({ workspace: { folder } }: LocalMesh): Promise<string[]> {
+  const { provisioning } = await readDeviceFiles(folder.file("devices", NAME));
+  const record = folder.file("devices", NAME, "attestation.cbor");
+  return [record, "--device", String(provisioning.index), "--policy", folder.file(POLICY_FILE)];
+}
+
 /** Returns the code of the refusal; empty if there is none. */
 async function codeOf(work: Promise<unknown>): Promise<string> {
   try {
@@ -148,6 +159,7 @@ async function registerKiosk(local: LocalMesh, registrar: Fleet["registrar"], ma
       const { batch, fleetId } = await registerFleet(ledger, sender, made, { policy: FLEET_POLICY });
       await writeProvisioning(batch.file, await batch.records(), batch.facts, context, range(1));
       await setAppraisalPolicy(ledger, sender, fleetId, machine.policy);
+      await writeAtomically(workspace.folder.file(POLICY_FILE), formatPolicyFile(decodePolicy(machine.policy)));
       const nowSeconds = (): number => Math.floor(Date.now() / 1_000);
       const shardFolder = await folder.folder("shards");
       const places = { folder: shardFolder, batches: batchesFolder(registrar) };

@@ -8,7 +8,7 @@ import { shellWord } from "../base/statements/shell.js";
 import { type CommandContext, action } from "../terminal/command.js";
 import { type Progress, progressOf } from "../terminal/progress.js";
 import { keepRenewing } from "../local/renewals.js";
-import { createKiosk, tellAttestationStory } from "./attestation-story.js";
+import { createKiosk, kioskRecord, tellAttestationStory } from "./attestation-story.js";
 import { openChapter, sayHeading, sayPage } from "./chapters.js";
 import { tellCustodyStory } from "./custody-story.js";
 import { createCustomer } from "../local/local-custody.js";
@@ -63,9 +63,9 @@ async function start(context: CommandContext, options: StartOptions): Promise<vo
     progress,
     once,
     begin: (running) => tell(workspace, running, progress),
-    begun: (local) => {
+    begun: async (local) => {
       const took = `Done in ${((performance.now() - began) / 1000).toFixed(0)} s.`;
-      progress.say(once ? `\n${took}` : `\n${took} ${commandsToTry(local)}`);
+      progress.say(once ? `\n${took}` : `\n${took} ${await commandsToTry(local)}`);
       if (!once) void keepRenewing(local, progress);
     },
   });
@@ -149,7 +149,8 @@ function sayWhatBecameOfTheLast({ setAside, continues }: Workspace, progress: Pr
   progress.say(`${why}; the old data is in ${setAside}.\n`);
 }
 
-function commandsToTry({ workspace, running }: LocalMesh): string {
+async function commandsToTry(local: LocalMesh): Promise<string> {
+  const { workspace, running, mesh } = local;
   const { folder, passphraseFile } = workspace;
   const program = programWords();
   const file = (...parts: [string, ...string[]]): string => shellWord(folder.file(...parts));
@@ -166,7 +167,9 @@ function commandsToTry({ workspace, running }: LocalMesh): string {
     command("devices/lamp", "device", "reconstruct"),
     command("devices/lamp", "device", "seal", file("operator", "mesh.json"), "--out", file("mesh.sealed")),
     command("customer", "keys", "custodians", "deploy"),
-    command("devices/kiosk", "attest", "verify", file("devices", "kiosk", "attestation.cbor")),
+    ...(mesh.attestationLog === undefined
+      ? []
+      : [command("devices/kiosk", "attest", "verify", ...(await kioskRecord(local)).map(shellWord))]),
     "",
     "More to try:",
     "",

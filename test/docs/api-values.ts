@@ -148,7 +148,7 @@ export async function verifyValues(): Promise<Record<string, unknown>> {
       reason: 0,
       detail: "",
       measurements: seed("measurements"),
-      policy: seed("policy"),
+      policy: POLICY,
       nonce: seed("nonce"),
       issued: now,
       expires: now + 86_400,

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
-import { verifyAttestationRecord } from "../../src/ca/core/attestation-record.js";
+import { authenticRecord } from "../../src/ca/core/attestation-record.js";
 import { decodeCertificate, verifyCertificate } from "../../src/ca/core/certificate.js";
 import { HeadMemory } from "../../src/ca/core/head-memory.js";
 import { checkRequest } from "../../src/ca/core/request-check.js";
@@ -56,7 +56,7 @@ describe("the examples of docs/protocol", () => {
       { rootFingerprint: bundle.bytes("rootFingerprint"), now },
       checks,
     );
-    const record = verifyAttestationRecord(read("attestation").bytes("record"), trust, now, nobleBls);
+    const record = authenticRecord(read("attestation").bytes("record"), trust, now, nobleBls);
     expect(record.nonce).to.deep.equal(read("attestation").bytes("nonce"));
   });
 

@@ -58,7 +58,10 @@ describe("anonymous credentials in a swarm of processes", () => {
     expect((await command(["anonymous", "obtain", data]).ended).stderr).to.contain("(credentials-off)");
     // Disclosures need no option of the mesh.
     await succeed(["attest", "disclose", data, "--claim", file("kernel"), `--out=${file("claims")}`]);
-    expect(await succeed(["attest", "verify-claims", file("claims"), data, policy])).to.contain(file("kernel"));
+    const { index } = JSON.parse(await succeed(["device", "show", data, "--json"])) as { index: number };
+    expect(await succeed(["attest", "verify-claims", file("claims"), data, policy, `--device=${index}`])).to.contain(
+      file("kernel"),
+    );
 
     const enable = ["mesh", "anonymous-credentials", `--data=${file("operator")}`, "--json"];
     const enabled = await succeed([...enable, "--period=24h"]);

@@ -146,7 +146,18 @@ describe("attestation in a swarm of processes", () => {
     await writeFile(record, accepted.encoded);
     const trust = ["--root", Buffer.from(mesh.mesh.rootFingerprint).toString("hex")];
     const members = (await mesh.clients()).members.map(({ endpoint }) => ["--validator", endpoint]).flat();
-    const verify = ["attest", "verify", record, "--policy", onLedger, "--log", mesh.meshFile, ...trust, ...members];
+    const verify = [
+      "attest",
+      "verify",
+      record,
+      `--device=${accepted.index}`,
+      "--policy",
+      onLedger,
+      "--log",
+      mesh.meshFile,
+      ...trust,
+      ...members,
+    ];
     expect(await succeed([...verify, `--data=${join(mesh.folder, "verifier")}`])).to.match(/^accepted[^]+batch +1\n/);
     const head = join(mesh.folder, "head.json");
     const log = ["attest", "log", `--mesh=${mesh.meshFile}`, `--head=${head}`];

@@ -84,7 +84,8 @@ describe("a fleet with an appraisal policy", () => {
     expect(await succeed(["device", "renew", "--data", device.path])).to.match(/is certified/);
     const file = (name: string): string => join(device.path, name);
     const trust = ["--bundle", file("bundle.cbor"), "--root", Buffer.from(mesh.mesh.rootFingerprint).toString("hex")];
-    const verify = ["attest", "verify", file("attestation.cbor"), "--log", mesh.meshFile, ...trust];
+    const named = `--device=${agent.provisioning.index}`;
+    const verify = ["attest", "verify", file("attestation.cbor"), named, "--log", mesh.meshFile, ...trust];
     await untilBatchAfter(mesh, block);
     await eventually("the ledger has the record of the update", () =>
       succeed([...verify, `--data=${join(mesh.folder, "update-verifier")}`]).catch(() => undefined),

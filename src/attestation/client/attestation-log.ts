@@ -10,7 +10,13 @@ import { policyDigest } from "../evidence/policy.js";
 import { attestationLeaf, batchRoot } from "../core/attestation-chain.js";
 import type { AttestationRecord } from "../../ca/core/attestation-record.js";
 import { chunks, equalBytes } from "../../base/crypto/bytes.js";
-import { type LogBatch, type LogLocation, readBatches } from "../ledger/attestation-log.js";
+import {
+  type FleetAppraisalPolicy,
+  type LogBatch,
+  type LogLocation,
+  readBatches,
+  readFleetAppraisalPolicy,
+} from "../ledger/attestation-log.js";
 import { INTERFACES } from "../../ledger/contracts.js";
 import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { LedgerSource } from "../../ledger/source.js";
@@ -154,10 +160,39 @@ async function batchesOfSnapshot(
 const ATTESTATION_STATE: StateOptions = { contracts: ["attestations"], parts: [AttestationLogState] };
 
 /**
+ * Returns a fleet's appraisal policy in the newest final block.
+ * @throws SwarmkeepError `no-policy`, `unknown-fleet`; LedgerError
+ */
+export async function policyOfFleet(log: OpenLog, fleetId: number): Promise<FleetAppraisalPolicy> {
+  const found = await readFleetAppraisalPolicy(log, BigInt(fleetId), log.block, (digest) => policyInState(log, digest));
+  if (found !== undefined) return found;
+  await expectFleet(log.ledger.contracts, fleetId);
+  throw refused(
+    "no-policy",
+    `fleet ${fleetId} has no appraisal policy on the ledger`,
+    "Its registrar sets one with `swarmkeep attest policy set`; a new policy appears once its block is final.",
+    { fleet: fleetId },
+  );
+}
+
+/**
+ * Returns SHA-256 of the appraisal policy of the fleet in which the ledger has a device.
+ * @throws SwarmkeepError `unknown-device`, `no-policy`; LedgerError
+ */
+export async function policyOfDevice(log: OpenLog, device: number): Promise<Uint8Array> {
+  const { projection } = await readMeshState(log.ledger, ATTESTATION_STATE);
+  const batch = projection.batchOf(BigInt(device));
+  if (batch !== undefined) return (await policyOfFleet(log, Number(batch.fleetId))).digest;
+  throw refused("unknown-device", `this mesh has no device ${device}`, "Check the index, and the mesh file.", {
+    index: device,
+  });
+}
+
+/**
  * Looks up a fleet's current appraisal policy by its SHA-256 in the projection. Returns the encoded policy in hex.
  * @throws LedgerError
  */
-export async function policyInState({ ledger }: OpenLog, digest: string): Promise<string | undefined> {
+async function policyInState({ ledger }: OpenLog, digest: string): Promise<string | undefined> {
   const { projection } = await readMeshState(ledger, ATTESTATION_STATE);
   return projection.stateOf(AttestationLogState).policyWith(digest)?.policy;
 }

@@ -11,7 +11,7 @@ import {
   ATTESTATION_REASON,
   decodeAttestationRecord,
   encodeAttestationRecord,
-  verifyAttestationRecord,
+  authenticRecord,
 } from "../../ca/core/attestation-record.js";
 import { type MeshContext, type SigningStatus, committeeTrust, notInOffice } from "../../committee/node/published.js";
 import { RELEASES, releaseOf } from "../../ledger/compat/release.js";
@@ -56,7 +56,7 @@ export class RecordSignatures {
    * Stores the signature of a passing record that this member has pending. Ignores other records, since anybody to whom
    * a device has shown one could have it logged again.
    * @param beforeVerifying may throw, to limit the rate of signature checks
-   * @throws Refusal as `verifyAttestationRecord`; SwarmkeepError `not-in-office`; LedgerError; those of the journal
+   * @throws Refusal as `authenticRecord`; SwarmkeepError `not-in-office`; LedgerError; those of the journal
    */
   async take(encoded: Uint8Array, beforeVerifying?: (index: number) => void): Promise<void> {
     const { pending } = this.#options;
@@ -94,6 +94,6 @@ export class RecordSignatures {
     const { committee, projection } = signingStatus;
     if (committee === undefined) throw notInOffice();
     const now = Math.max(seconds(clock), signingStatus.finalised?.timestamp ?? 0);
-    verifyAttestationRecord(encoded, committeeTrust(context, { committee, projection }, now), now, bls);
+    authenticRecord(encoded, committeeTrust(context, { committee, projection }, now), now, bls);
   }
 }

@@ -4,6 +4,7 @@
  * and verifies offline.
  */
 import { CLAIM, CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP } from "../../base/statements/cose.js";
+import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import type { CertificateTrust } from "./certificate.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
@@ -13,6 +14,7 @@ import { bytes, entry, map, oneOf, text, tuple, uint } from "../../base/encoding
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
 import { keysOf } from "../../committee/core/succession.js";
+import { type ExpectedAttestation, checkExpectation, expectAttested } from "./expected-attestation.js";
 
 /** Maximum length of a record in bytes. */
 export const MAXIMUM_RECORD_LENGTH = 600;
@@ -127,7 +129,7 @@ export function decodeAttestationPayload(payload: Uint8Array): AttestationRecord
  * ```ts
  * const payload = attestationPayload(attested);
  * const signature = signByBls(attestationToSign(trust.externalAad, payload));
- * verifyAttestationRecord(encodeAttestationRecord(payload, signature), trust, now, nobleBls).index; // => attested.index
+ * decodeAttestationRecord(encodeAttestationRecord(payload, signature)).index; // => attested.index
  * ```
  */
 export function attestationToSign(externalAad: Uint8Array, payload: Uint8Array): Uint8Array {
@@ -162,19 +164,58 @@ export function decodeAttestationRecord(
 }
 
 /**
- * Returns a record that the committee signed and that is valid now. Its verdict may be negative, and anybody may have sent it:
- * compare `reason`, `policy` with the digest of the expected one, and `key` with the certified key of the machine.
- * @param now seconds since 1970
- * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or
- * `expired`
+ * Verifies offline that the expected device has passed the expected policy, and that the record is valid now. It does
+ * not show whether the device is revoked.
+ * @param now seconds since 1970; undefined for the system's time
+ * @throws SwarmkeepError `expectation-missing`, `other-device`, `other-policy`, `not-attested`; Refusal `malformed`,
+ * `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or `expired`
  * @example
  * ```ts
  * const payload = attestationPayload(attested);
  * const record = encodeAttestationRecord(payload, signByBls(attestationToSign(trust.externalAad, payload)));
- * verifyAttestationRecord(record, trust, now, nobleBls).policy; // => attested.policy
+ * const expected = { device: attested.index, policy: attested.policy };
+ * verifyAttestationRecord(record, expected, trust, now, nobleBls).expires; // => attested.expires
+ * verifyAttestationRecord(record, { ...expected, policy: new Uint8Array(32).fill(9) }, trust, now, nobleBls); // throws "other-policy"
  * ```
  */
 export function verifyAttestationRecord(
+  encoded: Uint8Array,
+  expected: ExpectedAttestation,
+  trust: CertificateTrust,
+  now: number | undefined,
+  bls: SwarmSignatures,
+): AttestationRecord {
+  checkExpectation(expected);
+  const record = authenticRecord(encoded, trust, now ?? Math.floor(Date.now() / 1000), bls);
+  expectAttested(record, expected);
+  expectPassed(record);
+  return record;
+}
+
+/**
+ * Checks that the machine has passed its attestation.
+ * @param verdict describes a failure; by default with the name of its reason
+ * @throws SwarmkeepError `not-attested`
+ */
+export function expectPassed(record: AttestationRecord, verdict?: string): void {
+  const { index, reason, detail } = record;
+  if (reason === ATTESTATION_REASON.accepted) return;
+  const [name] = Object.entries(ATTESTATION_REASON).find(([, value]) => value === reason) ?? [];
+  throw refused(
+    "not-attested",
+    `device ${index} does not satisfy the policy: ${verdict ?? `${name} ${detail}`.trimEnd()}`,
+    "Restore the approved software, or ask the registrar to approve the new one: `swarmkeep attest policy diff` shows all differences.",
+    { index, reason, detail },
+  );
+}
+
+/**
+ * Returns a record that the committee signed and that is valid now, whatever its device, policy and verdict.
+ * @param now seconds since 1970
+ * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or
+ * `expired`
+ */
+export function authenticRecord(
   encoded: Uint8Array,
   trust: CertificateTrust,
   now: number,

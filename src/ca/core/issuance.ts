@@ -3,7 +3,7 @@
  * (docs/protocol/certificates.md, section 3), as one function of the request, the finalised ledger and the connection.
  * Every field of the signed bytes is built here, none is copied from the request.
  */
-import { verifyAttestationRecord } from "./attestation-record.js";
+import { authenticRecord } from "./attestation-record.js";
 import { type CertificateFields, certificatePayload, certificateToSign } from "./certificate.js";
 import { type RequestMemory, type RequestTrust, checkRequestWithCodes } from "./request-check.js";
 import { type EnrolRequest, REQUEST_KIND, type RequestedFields, type SignedRequest, decodeRequest } from "./request.js";
@@ -143,7 +143,7 @@ export function judgeDecodedRequest(
   if (!isProven) checkChosenScope(context, trust);
   const { x509Names, attestation } = request;
   if (attestation !== undefined)
-    checkAttestation(verifyAttestationRecord(attestation, trust, now, checks.bls), context, trust.generation);
+    checkAttestation(authenticRecord(attestation, trust, now, checks.bls), context, trust.generation);
   if (x509Names !== undefined && trust.isUncertified === true) checkUncertifiedX509(renewed, channel, trust, now);
   const x509 = x509Names && x509ToSign(request, certificate, trust, channel);
   const payload = certificatePayload(certificate);

@@ -2,8 +2,6 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
-import { encodePolicy, policyDigest } from "../../attestation/evidence/policy.js";
-import { parsePolicyFile } from "../../attestation/evidence/policy-file.js";
 import {
   type AnonymousClaim,
   verifyAnonymousPresentation,
@@ -21,10 +19,10 @@ import {
   asSwarmkeepError,
   describe,
   parseHex,
-  readInput,
   renderError,
 } from "../../terminal/command.js";
 import { type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";
+import { readPolicyDigest } from "./policy-option.js";
 
 interface SessionOptions {
   readonly sessionKey: string;
@@ -130,7 +128,7 @@ async function verify(
   options: SessionOptions & TrustOptions & { readonly policy: string },
   file?: string,
 ): Promise<void> {
-  const policy = policyDigest(encodePolicy(parsePolicyFile(await readInput(options.policy), options.policy)));
+  const policy = await readPolicyDigest(options.policy);
   const expected = { ...sessionOf(options), policy };
   const encoded = await readObject(file as string);
   const { trust, checks } = await commandTrust(context, options);

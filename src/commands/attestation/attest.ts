@@ -1,51 +1,30 @@
 /** `attest`: evidence of what machines run, the policies for it, and the records that the committee signs. */
 import { randomBytes } from "node:crypto";
 
-import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 
 import { encodeEvidenceFile } from "../../attestation/evidence/evidence-file.js";
 import { evidenceKind } from "../../attestation/evidence/kinds.js";
-import { encodePolicy, policyDigest } from "../../attestation/evidence/policy.js";
-import { parsePolicyFile } from "../../attestation/evidence/policy-file.js";
 import { kindName } from "../../attestation/evidence/words.js";
-import {
-  ATTESTATION_REASON,
-  decodeAttestationRecord,
-  verifyAttestationRecord,
-} from "../../ca/core/attestation-record.js";
-import { equalBytes } from "../../base/crypto/bytes.js";
+import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import { keyNotInTpm } from "../../device/machine/tpm-keystore.js";
 import { expectSatisfied } from "../../device/attestation/attestation.js";
 import { sourceOf } from "../../attestation/client/collectors/settings.js";
 import { generateDeviceKey, softwareIdentity } from "../../ca/client/provisioning/identity.js";
-import { batchWith, withAttestationLog } from "../../attestation/client/attestation-log.js";
-import { ATTESTATION_PATH } from "../../attestation/core/paths.js";
-import { LEAVES_BYTES } from "../../attestation/core/attestation-chain.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { pause } from "../../base/runtime/clock.js";
-import { readMeshFile } from "../../base/runtime/mesh-file.js";
-import { parseCount } from "../../base/runtime/option-values.js";
 import { TRANSITION_SECONDS, KEY_TYPE } from "../../base/statements/cose.js";
-import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import { registerClaims } from "./claims.js";
 import { registerEnforce } from "./enforce.js";
 import { registerFleetPolicy, registerLog } from "./ledger.js";
 import { registerPolicyFiles } from "./policy.js";
 import { registerTrial } from "./trial.js";
+import { registerVerify } from "./verify.js";
 import { withDevice } from "../device/with-device.js";
-import { withTrustOptions } from "../certificates/drl.js";
-import {
-  type CommandContext,
-  action,
-  asSwarmkeepError,
-  describe,
-  readInput,
-  renderError,
-} from "../../terminal/command.js";
+import { type CommandContext, action, asSwarmkeepError, readInput, renderError } from "../../terminal/command.js";
 import { describeRecord } from "../shared/describe-objects.js";
 import {
   type EvidenceOptions,
@@ -53,7 +32,7 @@ import {
   withEndorsementOption,
   withEvidenceOptions,
 } from "./evidence-options.js";
-import { type TrustOptions, commandTrust, fetchFromAny, nowSeconds, readObject } from "../shared/trust.js";
+import { nowSeconds } from "../shared/trust.js";
 
 interface RunOptions extends EvidenceOptions {
   readonly policy?: string;
@@ -80,13 +59,7 @@ export function register(group: Command): void {
     .requiredOption("--out <file>", "file for the evidence")
     .action(action(collect));
 
-  withTrustOptions(group.command("verify"))
-    .description("verify a record offline; exits with 0 if the machine satisfied the policy, else 4")
-    .argument("<record>", "the record; - is the standard input")
-    .option("--policy <file>", "accept only records under this policy")
-    .option("--device <index>", "accept only records of this device")
-    .option("--log <file>", "accept only records that are in the log on the ledger of this mesh file")
-    .action(action(verify));
+  registerVerify(group);
   registerClaims(group);
   registerLog(group);
   registerEnforce(group);
@@ -145,49 +118,4 @@ async function collect(context: CommandContext, options: EvidenceOptions & { rea
   await writeOutput(options.out, encodeEvidenceFile({ kind, evidence }), PUBLIC_FILE);
   const text = `evidence of this machine is in ${options.out}: \`swarmkeep attest policy init --from\` makes a policy of it`;
   context.print({ file: options.out, kind: kindName(kind), bytes: evidence.length }, text);
-}
-
-interface VerifyOptions extends TrustOptions {
-  readonly policy?: string;
-  readonly device?: string;
-  readonly log?: string;
-}
-
-async function verify(context: CommandContext, options: VerifyOptions, file?: string): Promise<void> {
-  const index = options.device === undefined ? undefined : parseCount(options.device, "--device");
-  const encoded = await readObject(file as string);
-  const setting = await commandTrust(context, options);
-  const { trust, checks } = setting;
-  const record = verifyAttestationRecord(encoded, trust, nowSeconds(), checks.bls);
-  if (index !== undefined && index !== record.index) {
-    throw refused(
-      "other-device",
-      `the record is about device ${record.index}, not about device ${index}`,
-      "Ask the machine for its own record.",
-      { expected: index, found: record.index },
-    );
-  }
-  if (options.policy !== undefined) {
-    const wanted = policyDigest(encodePolicy(parsePolicyFile(await readInput(options.policy), options.policy)));
-    if (!equalBytes(wanted, record.policy)) {
-      throw refused(
-        "other-policy",
-        `the record of device ${record.index} was not appraised under the policy ${options.policy}`,
-        "Have the machine attest with this policy.",
-        { expected: bytesToHex(wanted), found: bytesToHex(record.policy) },
-      );
-    }
-  }
-  const { payload } = decodeAttestationRecord(encoded);
-  const batch =
-    options.log === undefined
-      ? undefined
-      : await withAttestationLog(await readMeshFile(options.log), (log) =>
-          batchWith(log, record, payload, (number, read) =>
-            fetchFromAny(setting.endpoints, `${ATTESTATION_PATH.leaves}/${number}`, read, LEAVES_BYTES),
-          ),
-        );
-  expectSatisfied(record);
-  const facts = { ...describeRecord(record), ...(batch && { batch: batch.number, block: batch.blockNumber }) };
-  context.print(facts, `accepted\n${describe(facts, "  ")}`);
 }

@@ -1,20 +1,17 @@
 /** `attest disclose` and `attest verify-claims`: single measurements of an attested machine. */
 import type { Command } from "commander";
 
-import { encodePolicy, policyDigest } from "../../attestation/evidence/policy.js";
-import { parsePolicyFile } from "../../attestation/evidence/policy-file.js";
 import { kindName } from "../../attestation/evidence/words.js";
 import { verifyClaimDisclosure } from "../../attestation/core/anonymous/claim-disclosure.js";
-import { equalBytes } from "../../base/crypto/bytes.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { parseCount } from "../../base/runtime/option-values.js";
-import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import { withDevice } from "../device/with-device.js";
 import { withTrustOptions } from "../certificates/drl.js";
-import { type CommandContext, action, describe, readInput } from "../../terminal/command.js";
+import { type CommandContext, action, describe } from "../../terminal/command.js";
 import { type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";
+import { readPolicyDigest } from "./policy-option.js";
 
 export function registerClaims(group: Command): void {
   group
@@ -26,8 +23,8 @@ export function registerClaims(group: Command): void {
   withTrustOptions(group.command("verify-claims"))
     .description("verify a disclosure offline, and print its measurements")
     .argument("<disclosure>", "the disclosure; - is the standard input")
-    .option("--policy <file>", "accept only measurements that were appraised under this policy")
-    .option("--device <index>", "accept only measurements of this device")
+    .requiredOption("--policy <file>", "the appraisal policy that the machine has to satisfy")
+    .requiredOption("--device <index>", "the machine's device")
     .action(action(verify));
 }
 
@@ -40,30 +37,19 @@ async function disclose(context: CommandContext, { claim, out }: { claim: string
 
 async function verify(
   context: CommandContext,
-  options: TrustOptions & { readonly policy?: string; readonly device?: string },
+  options: TrustOptions & { readonly policy: string; readonly device: string },
   file?: string,
 ): Promise<void> {
-  const wanted = options.device === undefined ? undefined : parseCount(options.device, "--device");
+  const expected = { device: parseCount(options.device, "--device"), policy: await readPolicyDigest(options.policy) };
   const encoded = await readObject(file as string);
   const { trust, checks } = await commandTrust(context, options);
   const { index, kind, policy, issued, expires, measurements } = verifyClaimDisclosure(
     encoded,
+    expected,
     trust,
     nowSeconds(),
     checks.bls,
   );
-  if (wanted !== undefined && wanted !== index) {
-    const problem = `the measurements are of device ${index}, not of device ${wanted}`;
-    throw refused("other-device", problem, "Ask the machine for its own record.", { expected: wanted, found: index });
-  }
-  const path = options.policy;
-  if (
-    path !== undefined &&
-    !equalBytes(policy, policyDigest(encodePolicy(parsePolicyFile(await readInput(path), path))))
-  ) {
-    const problem = `the measurements of device ${index} were not appraised under the policy ${path}`;
-    throw refused("other-policy", problem, "Have the machine attest with this policy.");
-  }
   const times = { issued: when(issued), expires: when(expires) };
   const facts = { index, evidence: kindName(kind), ...times, policy, measurements: Object.fromEntries(measurements) };
   context.print(facts, `accepted\n${describe(facts, "  ")}`);

@@ -6,19 +6,13 @@ import { isUniversal, revisionOfPolicy } from "../../attestation/evidence/compat
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { decodePolicy, encodePolicy, policyDigest } from "../../attestation/evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile } from "../../attestation/evidence/policy-file.js";
-import {
-  type LogHead,
-  readBatches,
-  readFleetAppraisalPolicy,
-  readLogTotals,
-} from "../../attestation/ledger/attestation-log.js";
+import { type LogHead, readBatches, readLogTotals } from "../../attestation/ledger/attestation-log.js";
 import { allowanceFor } from "../../attestation/ledger/policy-schedule.js";
 import {
-  expectFleet,
   setAppraisalPolicy,
   withAttestationLog,
   type OpenLog,
-  policyInState,
+  policyOfFleet,
 } from "../../attestation/client/attestation-log.js";
 import * as v from "../../base/encoding/schema.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
@@ -28,7 +22,6 @@ import { expectAgents } from "../../fleet/agent-need.js";
 import { batchesFolder } from "../../fleet/registrar-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
-import { refused } from "../../base/statements/errors.js";
 import { type CommandContext, action, describe, readInput } from "../../terminal/command.js";
 import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { meshFileOf, text, withSharedRegistrar, withValidators } from "../shared/sessions.js";
@@ -111,18 +104,7 @@ async function showPolicy(context: CommandContext, options: ShowOptions): Promis
   const readMesh = (): Promise<MeshFile> => meshFileOf(context, options.mesh);
   const fleetId = await fleetNumber(context, options.fleet, { mesh: readMesh });
   await withAttestationLog(await readMesh(), async (log) => {
-    const found = await readFleetAppraisalPolicy(log, BigInt(fleetId), log.block, (digest) =>
-      policyInState(log, digest),
-    );
-    if (found === undefined) {
-      await expectFleet(log.ledger.contracts, fleetId);
-      throw refused(
-        "no-policy",
-        `fleet ${fleetId} has no appraisal policy on the ledger`,
-        "Its registrar sets one with `swarmkeep attest policy set`; a new policy appears once its block is final.",
-        { fleet: fleetId },
-      );
-    }
+    const found = await policyOfFleet(log, fleetId);
     const policy = formatPolicyFile(decodePolicy(found.encoded));
     const { version, digest, blockNumber: block } = found;
     if (options.out === undefined) return context.print({ version, digest, block, policy }, policy.trimEnd());

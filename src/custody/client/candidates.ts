@@ -2,7 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, concatBytes } from "@noble/hashes/utils.js";
 
-import { ATTESTATION_REASON, verifyAttestationRecord } from "../../ca/core/attestation-record.js";
+import { ATTESTATION_REASON, authenticRecord } from "../../ca/core/attestation-record.js";
 import type { CertificateTrust } from "../../ca/core/certificate.js";
 import { decodeShownRecord } from "../../ca/core/custodian-voucher.js";
 import { blstBls } from "../../base/runtime/blst.js";
@@ -114,7 +114,7 @@ export interface AcceptedRecords {
 export function isAccepted(shown: Uint8Array, { trust, device, accepted, nowSeconds }: AcceptedRecords): boolean {
   try {
     const { record } = decodeShownRecord(shown);
-    const { index, reason, policy } = verifyAttestationRecord(record, trust, nowSeconds, blstBls);
+    const { index, reason, policy } = authenticRecord(record, trust, nowSeconds, blstBls);
     return BigInt(index) === device && reason === ATTESTATION_REASON.accepted && accepted.has(bytesToHex(policy));
   } catch {
     return false;

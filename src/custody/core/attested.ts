@@ -7,7 +7,7 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { DeviceSignatures, SwarmSignatures } from "../../base/encoding/signatures.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { ATTESTATION_REASON, verifyAttestationRecord } from "../../ca/core/attestation-record.js";
+import { ATTESTATION_REASON, authenticRecord } from "../../ca/core/attestation-record.js";
 import type { CertificateTrust } from "../../ca/core/certificate.js";
 import { decodeShownRecord, voucherToSign } from "../../ca/core/custodian-voucher.js";
 import type { Target } from "./mandate.js";
@@ -56,7 +56,7 @@ export function verifyShown(shown: Uint8Array, pin: Uint8Array, checks: Attestat
   const { trust, bls, signatures, nowSeconds } = checks;
   try {
     const { record, signature } = decodeShownRecord(shown);
-    const { index: device, key, reason, policy, expires } = verifyAttestationRecord(record, trust, nowSeconds, bls);
+    const { index: device, key, reason, policy, expires } = authenticRecord(record, trust, nowSeconds, bls);
     const isVouched = signature !== undefined && verifyByDevice(key, voucherToSign(pin, record), signature, signatures);
     const state = reason !== ATTESTATION_REASON.accepted ? "failed" : isVouched ? "vouched" : "unvouched";
     return { state, device, policy, expires };

@@ -14,6 +14,7 @@ import {
   attestationToSign,
   decodeAttestationPayload,
   encodeAttestationRecord,
+  expectPassed,
 } from "../../ca/core/attestation-record.js";
 import {
   type Enrolling,
@@ -28,7 +29,6 @@ import { ATTESTATION_PATH } from "../../attestation/core/paths.js";
 import { coseStatementDigest } from "../../committee/core/evidence.js";
 import { GatherError } from "../../committee/core/gather.js";
 import { ifSupported } from "../../base/compat/peer.js";
-import { refused } from "../../base/statements/errors.js";
 import type { DeviceIdentity } from "../../ca/client/provisioning/identity.js";
 import type { IssuanceContext } from "../certificates/issuance.js";
 import type { Mesh } from "../mesh/mesh.js";
@@ -115,16 +115,9 @@ async function returnRecord(mesh: Mesh, record: Uint8Array, signal: AbortSignal 
 }
 
 /**
- * Checks that the machine has passed its attestation.
+ * Checks that the machine has passed its attestation, and explains a failure in words.
  * @throws SwarmkeepError `not-attested` for a record with a negative verdict
  */
 export function expectSatisfied(record: AttestationRecord): void {
-  if (record.reason === ATTESTATION_REASON.accepted) return;
-  const { index, reason, detail } = record;
-  throw refused(
-    "not-attested",
-    `device ${index} does not satisfy the policy: ${verdictInWords(record)}`,
-    "Restore the approved software, or ask the registrar to approve the new one: `swarmkeep attest policy diff` shows all differences.",
-    { index, reason, detail },
-  );
+  expectPassed(record, verdictInWords(record));
 }

@@ -10,7 +10,7 @@ import { formatPolicyFile } from "../../../src/attestation/evidence/policy-file.
 import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { decodeAttestationRecord } from "../../../src/ca/core/attestation-record.js";
 import { decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
-import { verifyClaimDisclosure } from "../../../src/api/verify.js";
+import { type ExpectedAttestation, verifyClaimDisclosure } from "../../../src/api/verify.js";
 import { initDevice, openDevice } from "../../../src/device/open.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
@@ -32,11 +32,12 @@ describe("disclosure of single measurements", () => {
   let folder: string;
   let opened: Awaited<ReturnType<typeof openDevice>>;
   let disclosure: Uint8Array;
+  let expected: ExpectedAttestation;
   const file = (name: string): string => join(folder, name);
   const now = (): number => Math.floor(Date.now() / 1_000);
   const digestOf = (text: string): Uint8Array => sha256(Buffer.from(text));
   const verify = (encoded: Uint8Array, time = now(), trust = tls.mesh.trust) =>
-    verifyClaimDisclosure(encoded, trust, time, checks.bls);
+    verifyClaimDisclosure(encoded, expected, trust, time, checks.bls);
   const attest = async () => opened.agent.attest((await opened.agent.evidence()).source);
 
   before(async () => {
@@ -59,7 +60,8 @@ describe("disclosure of single measurements", () => {
     const policy = policyFor(SOFTWARE, SOFTWARE.verify((await source(seed("nonce"))).evidence, now()), 3_600);
     await writeFile(file("policy.json"), formatPolicyFile(policy));
     await writeFile(file("other.json"), formatPolicyFile({ ...policy, maximumAge: 7_200 }));
-    await opened.agent.attest(source, { policy: await readFile(file("policy.json")) });
+    const record = await opened.agent.attest(source, { policy: await readFile(file("policy.json")) });
+    expected = { device: 257, policy: record.policy };
     disclosure = await opened.agent.disclose([file("kernel")]);
   });
   after(async () => {
@@ -80,6 +82,21 @@ describe("disclosure of single measurements", () => {
     };
     const again = await opened.agent.disclose([file("kernel")]);
     expect(new Set([disclosure, again].flatMap(commitmentsOf)).size).to.equal(4);
+  });
+
+  it("a verifier accepts a disclosure only for the device and the policy that it names", () => {
+    for (const [changes, code] of [
+      [{}, "done"],
+      [{ device: 258 }, "other-device"],
+      [{ policy: seed("other") }, "other-policy"],
+      [{ device: undefined }, "expectation-missing"],
+      [{ policy: undefined }, "expectation-missing"],
+    ] as const) {
+      const named = { ...expected, ...changes } as ExpectedAttestation;
+      expect(
+        codeOfCall(() => verifyClaimDisclosure(disclosure, named, tls.mesh.trust, undefined, checks.bls)),
+      ).to.equal(code);
+    }
   });
 
   it("is refused with another value or name, in another mesh, after the record's end, and after any change", () => {
@@ -124,10 +141,14 @@ describe("disclosure of single measurements", () => {
     expect(made.code, made.stderr).to.equal(0);
     const { stdout } = await run("verify-claims", file("shown"), "--index=257", "--policy", file("policy.json"));
     expect(stdout).to.contain(`${file("kernel")}  ${hex(digestOf("kernel 1"))}`);
-    expect((await run("verify-claims", file("shown"), "--index=258")).stderr).to.contain("other-device");
-    expect((await run("verify-claims", file("shown"), "--policy", file("other.json"))).stderr).to.contain(
-      "other-policy",
-    );
+    for (const [words, problem] of [
+      [["--index=258", "--policy", file("policy.json")], "other-device"],
+      [["--index=257", "--policy", file("other.json")], "other-policy"],
+      [["--index=257"], "--policy"],
+      [["--policy", file("policy.json")], "--device"],
+    ] as const) {
+      expect((await run("verify-claims", file("shown"), ...words)).stderr).to.contain(problem);
+    }
     opened = await openDevice(file("device"), PASSPHRASE);
   });
 });

@@ -1,4 +1,6 @@
 /** Blind threshold issuance, proofs, and presentations to a verifier off the ledger. */
+import { mock } from "node:test";
+
 import { expect } from "chai";
 
 import {
@@ -122,6 +124,10 @@ describe("anonymous credentials", () => {
       expect(codeOfCall(() => verify(presentation, {}, expires + CLOCK_SKEW_SECONDS))).to.equal("expired");
       expect(codeOfCall(() => verify(presentation, {}, notBefore - CLOCK_SKEW_SECONDS - 1))).to.equal("not-yet-valid");
       expect(codeOfCall(() => verify(presentation, {}, Number.NaN))).to.equal("not-yet-valid");
+      const clock = mock.method(Date, "now", () => 1000 * (expires + CLOCK_SKEW_SECONDS));
+      const unset = codeOfCall(() => verifyAnonymousPresentation(presentation, expected, trust, undefined, blstBls));
+      clock.mock.restore();
+      expect(unset, "by the system's clock").to.equal("expired");
       const fields = decodePeriod(held.period);
       const later = { ...held, period: signedPeriod({ ...fields, period: fields.period + 1 }) };
       expect(codeOfCall(() => verify(presentToVerifier(later, session, random), {}, expires))).to.equal(
@@ -146,7 +152,10 @@ describe("anonymous credentials", () => {
         { challenge: new Uint8Array(65) },
         { audience: "é".repeat(128) },
       ];
-      for (const changes of [...wrong, { challenge: "00".repeat(16) }]) {
+      const missing = ["policy", "sessionKey", "challenge"].flatMap((name) =>
+        [undefined, "", [], new Uint8Array()].map((value) => ({ [name]: value })),
+      );
+      for (const changes of [...wrong, ...missing, { challenge: "00".repeat(16) }]) {
         expect(codeOfCall(() => verify(presentation, changes))).to.equal("bad-session");
       }
       const onChain = { chainId: 1n, contract: new Uint8Array(20), account: new Uint8Array(19) };

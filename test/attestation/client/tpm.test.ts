@@ -11,6 +11,7 @@ import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { type AttestationPolicy, encodePolicy } from "../../../src/attestation/evidence/policy.js";
 import { ATTESTATION_REASON } from "../../../src/ca/core/attestation-record.js";
 import { verifyClaimDisclosure } from "../../../src/attestation/core/anonymous/claim-disclosure.js";
+import { decodeAttestationRecord } from "../../../src/ca/core/attestation-record.js";
 import { parseSinglePem } from "../../../src/base/encoding/pem.js";
 import { SoftwareTpm, missingForTpm } from "../../../src/demo/software-tpm.js";
 import { type EvidenceSettings, storeEvidenceSettings } from "../../../src/attestation/client/collectors/settings.js";
@@ -136,7 +137,14 @@ describe("a machine with a TPM", () => {
       }
       const { key } = await agent.enrol();
       const disclosure = await agent.disclose(["pcr7", "endorsementAuthority"]);
-      const claims = verifyClaimDisclosure(disclosure, mesh.trust, Math.floor(mesh.clock.now() / 1_000), checks.bls);
+      const { index, policy } = decodeAttestationRecord(await readFile(join(device.path, "attestation.cbor")));
+      const claims = verifyClaimDisclosure(
+        disclosure,
+        { device: index, policy, key },
+        mesh.trust,
+        Math.floor(mesh.clock.now() / 1_000),
+        checks.bls,
+      );
       expect(claims).to.deep.include({ kind: TPM2.number, key });
       expect([...claims.measurements]).to.deep.equal([
         ["endorsementAuthority", sha256(machine.authority)],

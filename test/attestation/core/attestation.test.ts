@@ -1,4 +1,6 @@
 /** Records and requests of attestation, as objects. */
+import { mock } from "node:test";
+
 import { expect } from "chai";
 
 import {
@@ -9,6 +11,7 @@ import {
   encodeAttestationRecord,
   verifyAttestationRecord,
 } from "../../../src/ca/core/attestation-record.js";
+import type { ExpectedAttestation } from "../../../src/ca/core/expected-attestation.js";
 import { attestationNonce } from "../../../src/attestation/core/attestation-request.js";
 import { COSE_ALG } from "../../../src/base/statements/cose.js";
 import { codeOfCall } from "../../errors.js";
@@ -19,7 +22,7 @@ const fields: AttestationRecord = {
   index: 2 ** 40,
   key: p256Holder().key,
   kind: 1,
-  reason: 4,
+  reason: 0,
   detail: "x".repeat(128),
   measurements: seed("measurements"),
   policy: seed("policy"),
@@ -33,14 +36,15 @@ function recordOf(changes: Partial<AttestationRecord> = {}, aad = externalAad): 
   return encodeAttestationRecord(payload, groupSign(COSE_ALG.bls, attestationToSign(aad, payload)));
 }
 
-const codeOf = (record: Uint8Array, now = NOW): string =>
-  codeOfCall(() => verifyAttestationRecord(record, trust, now, checks.bls));
+const EXPECTED: ExpectedAttestation = { device: fields.index, policy: fields.policy };
+const codeOf = (record: Uint8Array, now = NOW, expected: unknown = EXPECTED): string =>
+  codeOfCall(() => verifyAttestationRecord(record, expected as ExpectedAttestation, trust, now, checks.bls));
 
 describe("an attestation record", () => {
   it("verifies an attestation record with the longest fields, within its size limit", () => {
     const record = recordOf();
     expect(record.length).to.be.at.most(MAXIMUM_RECORD_LENGTH);
-    expect(verifyAttestationRecord(record, trust, NOW, checks.bls)).to.deep.equal(fields);
+    expect(verifyAttestationRecord(record, EXPECTED, trust, NOW, checks.bls)).to.deep.equal(fields);
   });
 
   it("refuses an attestation record that is altered, signed under other keys, or not valid now", () => {
@@ -55,6 +59,38 @@ describe("an attestation record", () => {
     expect(codeOf(record, NOW + 3_600)).to.equal("expired");
     expect(codeOf(record, NOW - 61)).to.equal("not-yet-valid");
     expect(codeOf(record, Number.NaN)).to.equal("not-yet-valid");
+  });
+
+  it("a verifier refuses a failed record, and one of another device, key or policy", () => {
+    for (const reason of [1, 2, 3, 4, 5, 6] as const) expect(codeOf(recordOf({ reason }))).to.equal("not-attested");
+    const record = recordOf();
+    for (const [changes, code] of [
+      [{ device: 0 }, "other-device"],
+      [{ key: ed25519Holder().key }, "other-device"],
+      [{ key: fields.key }, "done"],
+      [{ policy: seed("own policy") }, "other-policy"],
+    ] as const) {
+      expect(codeOf(record, NOW, { ...EXPECTED, ...changes })).to.equal(code);
+    }
+  });
+
+  it("a verifier accepts no record unless it names the device and the policy", () => {
+    const record = recordOf();
+    const devices = [undefined, null, Number.NaN, "", String(fields.index)].map((device) => ({ ...EXPECTED, device }));
+    const policies = [undefined, "", [], new Uint8Array()].map((policy) => ({ ...EXPECTED, policy }));
+    for (const expected of [null, {}, trust, ...devices, ...policies]) {
+      expect(codeOf(record, NOW, expected)).to.equal("expectation-missing");
+    }
+  });
+
+  it("a verifier without a time judges a record by the system's clock", () => {
+    const at = (time: number): string => {
+      const clock = mock.method(Date, "now", () => 1000 * time);
+      const code = codeOfCall(() => verifyAttestationRecord(recordOf(), EXPECTED, trust, undefined, checks.bls));
+      clock.mock.restore();
+      return code;
+    };
+    expect([NOW - 61, NOW, fields.expires].map(at)).to.deep.equal(["not-yet-valid", "done", "expired"]);
   });
 
   it("binds the attestation nonce to device, key, mesh, policy and revocation head", () => {

@@ -69,16 +69,17 @@ describe("attest", () => {
 
     expect(await succeed(...measured, "--policy", file("policy.json"))).to.match(/the machine satisfies the policy/);
     const record = join(file("device"), "attestation.cbor");
-    expect(await succeed("verify", record, "--policy", file("policy.json"))).to.match(/^accepted\n +satisfied +true/);
-    expectSentence(await attest("verify", record, "--policy", file("other.json")), "refused", "other-policy");
-    expect(await succeed("verify", record, "--index", "257")).to.match(/^accepted/);
-    expectSentence(await attest("verify", record, "--index", "258"), "refused", "other-device");
+    const verify = (index: number, policy = "policy.json") =>
+      ["verify", record, `--index=${index}`, "--policy", file(policy)] as const;
+    expect(await succeed(...verify(257))).to.match(/^accepted\n +satisfied +true/);
+    expectSentence(await attest(...verify(257, "other.json")), "refused", "other-policy");
+    expectSentence(await attest(...verify(258)), "refused", "other-device");
 
     await writeFile(file("kernel"), "kernel 2");
     const failed = await attest(...measured);
     expectSentence(failed, "refused", "not-attested");
     expect(failed.stderr).to.match(/kernel does not have an approved value \(not-attested\)/);
-    expectSentence(await attest("verify", record), "refused", "not-attested");
+    expectSentence(await attest(...verify(257)), "refused", "not-attested");
   });
 
   withVectors("policies from a vendor's files", () => {
@@ -131,6 +132,7 @@ describe("attest", () => {
     expectSentence(await attest("--evidence", "software"), "usage", "option-missing");
     expectSentence(await attest("--evidence", "sgx"), "usage", "bad-choice");
     expectSentence(await attest("policy", "init", "--from", file("kernel")), "usage", "evidence-files");
-    expectSentence(await attest("verify", file("kernel")), "refused", "malformed");
+    const expected = ["--device=257", "--policy", file("policy.json")];
+    expectSentence(await attest("verify", file("kernel"), ...expected), "refused", "malformed");
   });
 });

@@ -9,6 +9,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { PASSPHRASE, type TestDevice, makeDevice } from "../../device/device-fixture.js";
 import { type TlsMesh, startTlsMesh } from "../../device/tls-mesh.js";
+import { SAMPLE_POLICY } from "../../attestation/sample-policy.js";
 
 describe("a verifying command with --validator in a device's folder", () => {
   let tls: TlsMesh;
@@ -34,12 +35,13 @@ describe("a verifying command with --validator in a device's folder", () => {
   }
 
   it("asks that validator for the trust bundle", async () => {
+    await writeFile(`${file}.json`, SAMPLE_POLICY);
     for (const line of [
       `cert verify ${file} --no-revocation`,
       `cert recover --fingerprint ${"0".repeat(64)}`,
       `message verify ${file} --audience plant --scope geo:u33`,
-      `attest verify ${file}`,
-      `attest verify-claims ${file}`,
+      `attest verify ${file} --device 1 --policy ${file}.json`,
+      `attest verify-claims ${file} --device 1 --policy ${file}.json`,
       `drl show ${file}`,
       "device enroll",
     ]) {

@@ -16,7 +16,7 @@ import {
   attestationToSign,
   decodeAttestationRecord,
   encodeAttestationRecord,
-  verifyAttestationRecord,
+  authenticRecord,
 } from "../../../src/ca/core/attestation-record.js";
 import {
   type AttestationClaim,
@@ -185,7 +185,7 @@ describe("attestation of a device", () => {
     expect(record.expires - record.issued).to.equal(AGE);
     expect(record.encoded.length).to.be.below(MAXIMUM_RECORD_LENGTH);
     expect(await device.store.attestation()).to.deep.equal(Buffer.from(record.encoded));
-    const verified = verifyAttestationRecord(record.encoded, mesh.trust, NOW, checks.bls);
+    const verified = authenticRecord(record.encoded, mesh.trust, NOW, checks.bls);
     expect(verified.key).to.deep.equal(device.keystore.identity.key);
   });
 
@@ -194,7 +194,7 @@ describe("attestation of a device", () => {
     await writeFile(file, "kernel 2");
     const failed = await device.agent.attest(source);
     expect(failed).to.include({ reason: ATTESTATION_REASON.measurement, detail: file });
-    verifyAttestationRecord(failed.encoded, mesh.trust, NOW, checks.bls);
+    authenticRecord(failed.encoded, mesh.trust, NOW, checks.bls);
     await writeFile(file, "kernel 1");
     expect((await device.agent.attest(source)).reason).to.equal(ATTESTATION_REASON.accepted);
   });
@@ -217,7 +217,7 @@ describe("attestation of a device", () => {
       const keys = { ...mesh.keys, bls: { ...mesh.keys.bls, t } };
       const signature = mesh.groupSign(attestationToSign(mesh.trust.externalAad, payload), keys);
       const record = encodeAttestationRecord(payload, signature);
-      return codeOfCall(() => verifyAttestationRecord(record, mesh.trust, issued, checks.bls));
+      return codeOfCall(() => authenticRecord(record, mesh.trust, issued, checks.bls));
     };
     expect([1, 2, 3].map(forgedBy)).to.deep.equal(["bad-signature", "bad-signature", "done"]);
   });

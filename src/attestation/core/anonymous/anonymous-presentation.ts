@@ -142,7 +142,7 @@ export function claimIn({ period, policy }: Pick<HeldCredential, "period" | "pol
  * Verifies offline that some machine of the mesh satisfies `expected.policy`, and has made this presentation for the session.
  * Experimental: see docs/options/anonymous-credentials.md.
  * @param expected the session, and SHA-256 of the appraisal policy
- * @param now seconds since 1970
+ * @param now seconds since 1970; undefined for the system's time
  * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or
  * `expired`; SwarmkeepError `other-policy`, `bad-session`
  * @example
@@ -156,7 +156,7 @@ export function verifyAnonymousPresentation(
   encoded: Uint8Array,
   expected: AnonymousSession & { readonly policy: Uint8Array },
   trust: CertificateTrust,
-  now: number,
+  now: number | undefined,
   bls: SwarmSignatures,
 ): AnonymousClaim {
   const context = contextOf(expected);
@@ -170,7 +170,7 @@ export function verifyAnonymousPresentation(
       details: { expected: bytesToHex(expected.policy), found: bytesToHex(policy) },
     });
   }
-  const { key, period } = verifyPeriod(presented.period, trust, now, bls);
+  const { key, period } = verifyPeriod(presented.period, trust, now ?? Math.floor(Date.now() / 1000), bls);
   if (!verifyCredentialProof(proof, { key: decodeCredentialKey(key), claim: claimOf(policy, period), context })) {
     throw new Refusal("bad-signature", "the proof is not valid for this audience, session key and challenge", {
       advice: "Check that holder and verifier use the same three values. If they do, the presentation is forged.",

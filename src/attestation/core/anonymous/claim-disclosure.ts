@@ -11,6 +11,7 @@ import { CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP } from "../../../base/statements
 import { TAG } from "../../../base/statements/tags.js";
 import { when } from "../../../base/statements/time.js";
 import type { AttestationRecord } from "../../../ca/core/attestation-record.js";
+import { type ExpectedAttestation, checkExpectation, expectAttested } from "../../../ca/core/expected-attestation.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import type { CertificateTrust } from "../../../ca/core/certificate.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../../base/encoding/cose.js";
@@ -90,23 +91,26 @@ export function encodeDisclosure(payload: Uint8Array, signature: Uint8Array, ope
 }
 
 /**
- * Verifies offline that a machine satisfied a policy with the disclosed measurements; its other measurements stay
- * hidden. Anybody can forward a disclosure, so check that `policy` is one that you accept, and that `key` is the
- * certified key of the machine that you are talking to.
- * @param now seconds since 1970
- * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid`
- *   or `expired`
+ * Verifies offline that the expected device satisfied the expected policy with the disclosed measurements; its other
+ * measurements stay hidden.
+ * @param time seconds since 1970; undefined for the system's time
+ * @throws SwarmkeepError `expectation-missing`, `other-device`, `other-policy`; Refusal `malformed`, `wrong-kind`,
+ *   `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or `expired`
  * @example
  * ```ts
- * [...verifyClaimDisclosure(disclosure, trust, now, nobleBls).measurements.keys()]; // => ["secureBoot"]
+ * const expected = { device: attested.index, policy: attested.policy };
+ * [...verifyClaimDisclosure(disclosure, expected, trust, now, nobleBls).measurements.keys()]; // => ["secureBoot"]
  * ```
  */
 export function verifyClaimDisclosure(
   encoded: Uint8Array,
+  expected: ExpectedAttestation,
   trust: CertificateTrust,
-  now: number,
+  time: number | undefined,
   bls: SwarmSignatures,
 ): DisclosedClaims {
+  checkExpectation(expected);
+  const now = time ?? Math.floor(Date.now() / 1000);
   const { signed, openings } = readDisclosure(decodeCbor(encoded, "disclosure", LIMITS), "disclosure");
   const names = openings.map(({ name }) => name);
   expectAscending(names, "disclosure.openings");
@@ -130,5 +134,6 @@ export function verifyClaimDisclosure(
     if (commitments.some((one) => equalBytes(one, commitment))) continue;
     throw new Refusal("bad-signature", `the committee has not signed this value of ${JSON.stringify(opening.name)}`);
   }
+  expectAttested(subject, expected);
   return { ...subject, measurements: new Map(openings.map(({ name, value }) => [name, value])) };
 }

@@ -26,6 +26,8 @@ import { keepAuthority } from "../../../../src/device/certificates/x509-files.js
 import type { DeviceStore } from "../../../../src/device/store.js";
 import { judgeBundle } from "../../../../src/explorer/web/judge-bundle.js";
 import { meshOf } from "../../../../src/explorer/web/judge-evidence.js";
+import { policyDigest } from "../../../../src/attestation/evidence/policy.js";
+import { ENCODED_POLICY, SAMPLE_POLICY } from "../../../attestation/sample-policy.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../../../cli/in-process.js";
 import { PASSPHRASE, makeDevice, openTestDevice } from "../../../device/device-fixture.js";
@@ -177,14 +179,14 @@ const COMMANDS = {
       }),
   },
   "attest verify": {
-    options: [],
+    options: ["--device", "1"],
     objectBy({ generation, secret }: Group) {
       const verdict = {
         reason: 0,
         detail: "",
         measurements: seed("measured"),
         kind: 1,
-        policy: seed("policy"),
+        policy: policyDigest(ENCODED_POLICY),
       } as const;
       const subject = { index: 1, key: ed25519Holder().key, nonce: seed("nonce"), issued: NOW, expires: NOW + 60 };
       const payload = attestationPayload({ ...verdict, ...subject, generation });
@@ -202,6 +204,8 @@ async function succeed(words: readonly string[]): Promise<void> {
 export async function commandsWith(words: readonly string[], command: keyof typeof COMMANDS): Promise<Verifier> {
   const folder = await scratchFolder();
   const [bundlePath, objectPath] = [join(folder, "bundle.cbor"), join(folder, "object")];
+  await writeFile(join(folder, "policy"), SAMPLE_POLICY);
+  const policy = command === "attest verify" ? ["--policy", join(folder, "policy")] : [];
   async function run(bundle: Uint8Array, ...given: string[]): Promise<void> {
     await writeFile(bundlePath, bundle);
     await succeed([...given, "--bundle", bundlePath, ...words]);
@@ -209,7 +213,7 @@ export async function commandsWith(words: readonly string[], command: keyof type
   return {
     async offer(bundle, signer) {
       await writeFile(objectPath, await COMMANDS[command].objectBy(signer));
-      await run(bundle, ...command.split(" "), objectPath, ...COMMANDS[command].options);
+      await run(bundle, ...command.split(" "), objectPath, ...COMMANDS[command].options, ...policy);
     },
     recover: (bundle, fingerprint) => run(bundle, "cert", "recover", "--fingerprint", hex(fingerprint)),
   };
