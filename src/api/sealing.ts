@@ -10,10 +10,13 @@ export { ShardError } from "../shards/core/errors.js";
 export { type FleetKey, decodeFleetKey } from "../shards/keys/fleet-key.js";
 export { type OpenOptions, openWithFleetKey } from "../sealing/keys/fleet-opening.js";
 export {
+  type ClaimedOrigin,
   type OriginTrust,
   type OwnerKey,
   type OwnerOpenOptions,
   type OwnerOpenedData,
+  type ProvenOrigin,
+  type SealingKey,
   openWithOwnerKey,
 } from "../sealing/keys/owner-opening.js";
 export type { OpenedData } from "../sealing/keys/sealed-data.js";
@@ -28,7 +31,7 @@ export { SwarmkeepError } from "../base/statements/errors.js";
 // Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
 export type { Clock } from "../base/runtime/clock.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
-export type { DataContext, Origin } from "../sealing/keys/sealed-data.js";
+export type { DataContext, ExpectedOrigin, Origin } from "../sealing/keys/sealed-data.js";
 export type { ShardErrorCode } from "../shards/core/errors.js";
 export type { JointOrigin, JointTrust } from "../shards/core/joint/verify-entry.js";
 export type { GroupKeys, SwarmSignatures } from "../base/encoding/signatures.js";

@@ -56,6 +56,7 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   "fleet metrics": [harmless(without("interval", "listen"))],
   revoke: [harmless(beside("reason", "hold release"))],
   "shards limit": [harmless(beside("fleet scope", "device"))],
+  "shards owner-key": [ONE_BUNDLE],
   "shards open": [
     beside("custody owner-key", "key"),
     without("custody", "owner-key"),

@@ -51,7 +51,7 @@ async function sealWithoutNonce({ shards }: RebuiltKey, progress: Progress): Pro
   });
 }
 
-function sealForOwner({ shards, trust, ownerKey }: JointShards, progress: Progress): Promise<void> {
+function sealForOwner({ shards, trust, ownerKey, fleetId }: JointShards, progress: Progress): Promise<void> {
   return progress.step("owner opens", async () => {
     const sealed: Uint8Array[] = [];
     const keep = async (pieces: AsyncIterable<Uint8Array>): Promise<void> => {
@@ -59,7 +59,7 @@ function sealForOwner({ shards, trust, ownerKey }: JointShards, progress: Progre
     };
     await shards.seal(inMemory(Buffer.from(READING)), keep, { offline: true });
     const mesh = { trust, bls: (await loadChecks()).bls };
-    const { pieces, origin } = await openWithOwnerKey(ownerKey, sealed, { mesh, requireOrigin: "proven" });
+    const { pieces, origin } = await openWithOwnerKey(ownerKey, sealed, { mesh, fleetId });
     const text = (await buffer(pieces)).toString();
     return { detail: `the gateway seals "${text}", which the owner's key opens; origin ${origin}`, value: undefined };
   });

@@ -9,7 +9,7 @@ import type { Succession } from "../../src/committee/core/succession.js";
 import { FORMAT, type OpenedData, openSealed } from "../../src/sealing/keys/sealed-data.js";
 import type { JointTrust } from "../../src/shards/core/joint/verify-entry.js";
 import { ownerKeyText, parseOwnerPublicKey } from "../../src/shards/keys/owner-public-key.js";
-import { codeOf, codeOfCall } from "../errors.js";
+import { codeOf, codeOfCall, errorOf } from "../errors.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { drawBytes, mutate, numbers } from "../fuzz-inputs.js";
 import { jointTerms, ownerKey, sampleEntry } from "../shards/joint/samples.js";
@@ -59,9 +59,37 @@ describe("opening with an owner's key", () => {
     const forged = await sealedJointly({ isCertified: false });
     expect(await open(await sealedJointly(), { mesh })).to.include({ origin: "proven", device: 7 });
     expect(await codeOf(open(forged, { mesh }))).to.equal("origin-forged");
-    expect(await open(forged, { mesh, acceptForged: true })).to.include({ origin: "unproven" });
     expect(await open(forged)).to.include({ origin: "unproven" });
-    expect(await codeOf(open(forged, { mesh, requireOrigin: "retired-keys" }))).to.equal("origin-unproven");
+    expect(await codeOf(open(forged, { mesh, fleetId: 1 }))).to.equal("origin-forged");
+  });
+
+  it("an owner who names a fleet or device gets no data without a proof of that origin", async () => {
+    const data = await sealedJointly();
+    const later = { ...mesh, trust: { ...mesh.trust, generation: 2 } };
+    for (const named of [{ fleetId: 1 }, { device: 7 }, { fleetId: 1, device: 7 }]) {
+      expect(await open(data, { ...named, mesh })).to.include({ origin: "proven", fleetId: 1, device: 7 });
+      for (const source of [undefined, null, {}, { reason: "down" }, { ...mesh, reason: "expired" }, later]) {
+        expect(await codeOf(open(data, { ...named, mesh: source } as OwnerOpenOptions))).to.equal("origin-unproven");
+      }
+    }
+    for (const bad of [null, Number.NaN, "", []]) {
+      for (const name of ["fleetId", "device"])
+        expect(await codeOf(open(data, { mesh, [name]: bad }))).to.equal("other-origin");
+    }
+    expect(await codeOf(open(data, { requireOrigin: "proven" } as OwnerOpenOptions))).to.equal("expectation-missing");
+  });
+
+  it("results and errors state an unproven device only as a claim", async () => {
+    const data = await sealedJointly();
+    const found = await open(data);
+    expect(found).to.have.all.keys("origin", "reason", "claimed");
+    expect(found).to.nested.include({ "claimed.device": 7, "claimed.fleetId": 1 });
+    const refusals = [
+      () => open(data, { device: 8 }),
+      () => open(data, {}, generateKeyPairSync("x25519").privateKey),
+      async () => open(await sealedJointly({ isCertified: false }), { mesh }),
+    ];
+    for (const refusal of refusals) expect((await errorOf(refusal())).details).to.have.all.keys("claimed");
   });
 
   it("refuses an envelope that another device has copied into its own certified entry", async () => {
@@ -78,10 +106,12 @@ describe("opening with an owner's key", () => {
       return { ...mesh, trust: { ...mesh.trust, generation: 2, generations } as JointTrust };
     };
     const rekeyed = after({ since: sampleEntry.until });
-    expect(await open(data, { mesh: rekeyed, requireOrigin: "retired-keys" })).to.include({ origin: "retired-keys" });
-    expect(await codeOf(open(data, { mesh: rekeyed, requireOrigin: "proven" }))).to.equal("origin-unproven");
-    const { origin, reason } = await open(data, { mesh: after() });
-    expect(`${origin}: ${reason}`).to.match(/^unproven: .*recovery/);
+    expect(await open(data, { mesh: rekeyed })).to.nested.include({ origin: "retired-keys", "claimed.device": 7 });
+    expect(await codeOf(open(data, { mesh: rekeyed, fleetId: 1 }))).to.equal("origin-unproven");
+    expect(await open(data, { mesh: after() }))
+      .to.include({ origin: "unproven" })
+      .and.have.property("reason")
+      .that.matches(/recovery/);
   });
 
   it("refuses forged data under every generation that the bundle disproves", async () => {

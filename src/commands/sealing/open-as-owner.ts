@@ -13,26 +13,23 @@ import {
   type OwnerOpenedData,
   openWithOwnerKey,
 } from "../../sealing/keys/owner-opening.js";
-import type { JointOrigin } from "../../shards/core/joint/verify-entry.js";
 import type { CommandContext } from "../../terminal/command.js";
 import { fleetNumber } from "../shared/fleet-option.js";
 import { type TrustOptions, commandTrust, parseFingerprint, readObject } from "../shared/trust.js";
-import { choose } from "../shared/options.js";
+import { hasTrust, readOwnerBundle } from "./owner-bundle.js";
 import { type ContextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
 
 export interface OwnerOptions extends ContextOptions, TrustOptions {
   readonly out: string;
   readonly device?: string;
   readonly fleet?: string;
-  readonly requireOrigin?: string;
-  readonly acceptForged?: boolean;
+  readonly key?: string;
 }
 
-const ORIGINS = { proven: "proven", "retired-keys": "retired-keys" } as const;
 const CAVEATS: Readonly<Record<OwnerOpenedData["origin"], string>> = {
   proven: "Not checked: whether the device was revoked, or the version invalidated.",
   "retired-keys": "A thief of those keys could have made this file.",
-  unproven: "Anybody who knows the owner's public key could have made this file: --require-origin refuses it.",
+  unproven: "Anybody who knows the owner's public key could have made this file: --fleet or --device demands a proof.",
 };
 
 export async function openAsOwner(
@@ -41,43 +38,47 @@ export async function openAsOwner(
   options: OwnerOptions,
   file: string,
 ): Promise<void> {
-  const { out, device, fleet, requireOrigin: required, acceptForged } = options;
+  const { out, device, fleet } = options;
   const mesh = await meshOf(context, options);
   const lookup = { mesh: async () => mesh.trust };
   const given: OwnerOpenOptions = {
     ...dataContextOf(options),
     device: device === undefined ? undefined : parseCount(device, "--device"),
     fleetId: fleet === undefined ? undefined : await fleetNumber(context, fleet, lookup),
-    requireOrigin: required === undefined ? undefined : choose<JointOrigin>(ORIGINS, required, "--require-origin"),
-    acceptForged,
     mesh,
   };
   const opened = await writeOpened(file, out, (sealed) => openWithOwnerKey(key, sealed, given));
-  const { origin, reason = "the committee certified the key for this device" } = opened;
-  const sealer = `device ${opened.device} of fleet ${opened.fleetId} under version ${opened.version}`;
+  const { origin } = opened;
+  const [sealer, reason] =
+    opened.origin === "proven"
+      ? [opened, "the committee certified the key for this device"]
+      : [opened.claimed, opened.reason];
+  const claims = origin === "proven" ? "" : "claims to be ";
   context.print(
-    { file: out, ...opened },
+    { file: out, ...(opened.origin === "proven" ? opened : { ...opened, claimed: { ...opened.claimed } }) },
     [
-      `opened in ${out}: ${origin === "proven" ? "" : "claims to be "}sealed by ${sealer}`,
+      `opened in ${out}: ${claims}sealed by device ${sealer.device} of fleet ${sealer.fleetId} under version ${sealer.version}`,
       `origin ${origin}: ${reason}`,
-      `key of period ${opened.period}: ${when(opened.from)} to ${when(opened.until)}`,
+      `${claims}under the key of period ${sealer.period}: ${when(sealer.from)} to ${when(sealer.until)}`,
       CAVEATS[origin],
     ].join("\n"),
   );
 }
 
-function hasTrust({ bundle, root, validator, memory }: TrustOptions): boolean {
-  return (bundle ?? root ?? validator ?? memory) !== undefined;
-}
-
 /** The trust of a bundle, if any, which also identifies its mesh. */
 type BundleTrust = NonNullable<OwnerOpenOptions["mesh"]> & { readonly trust?: MeshTrust };
 
-/** A bundle that has expired, or follows an unconfirmed recovery, proves nothing, but the data still opens. */
-async function meshOf(context: CommandContext, options: TrustOptions): Promise<BundleTrust> {
-  if (!hasTrust(options)) return { reason: "no trust bundle was given with --bundle and --root" };
+/**
+ * A bundle that has expired, or follows an unconfirmed recovery, proves nothing. The bundle beside the key is read only
+ * if a proof is asked for, so that the key alone opens every file.
+ */
+async function meshOf(context: CommandContext, options: OwnerOptions): Promise<BundleTrust> {
+  const { key, fleet, device } = options;
+  const isAsked = hasTrust(options) || (fleet ?? device) !== undefined;
+  const pinned = isAsked && key !== undefined && options.root === undefined ? await readOwnerBundle(key) : undefined;
+  if (pinned === undefined && !hasTrust(options)) return { reason: "no trust bundle was checked" };
   try {
-    const { trust, checks } = await commandTrust(context, options);
+    const { trust, checks } = await commandTrust(context, options, undefined, pinned);
     return { trust, bls: checks.bls, isNewest: options.bundle === undefined && options.validator !== undefined };
   } catch (error) {
     if (!(error instanceof Refusal) || error.code === "malformed") throw error;
@@ -104,15 +105,12 @@ async function expiredKeys({ bundle, root }: TrustOptions): Promise<(OriginTrust
   }
 }
 
-/** Keeps a script's demands from being ignored with another kind of key. @throws SwarmkeepError `option-conflict` */
-export function expectNoOwnerOptions(options: OwnerOptions): void {
-  if (!hasTrust(options) && (options.fleet ?? options.requireOrigin ?? options.acceptForged) === undefined) return;
-  throw new SwarmkeepError(
-    "--require-origin, --accept-forged, --fleet and a trust bundle apply only to an owner's key",
-    {
-      kind: "usage",
-      code: "option-conflict",
-      advice: "Give the owner's key with --key, or leave them out for data of a registrar's shards.",
-    },
-  );
+/** Keeps a bundle from being ignored with another kind of key. @throws SwarmkeepError `option-conflict` */
+export function expectNoBundle(options: OwnerOptions): void {
+  if (!hasTrust(options)) return;
+  throw new SwarmkeepError("a trust bundle applies only to an owner's key", {
+    kind: "usage",
+    code: "option-conflict",
+    advice: "Give the owner's key with --key, or leave the bundle out for data of a registrar's shards.",
+  });
 }

@@ -22,7 +22,7 @@ import { withTrustOptions } from "../certificates/drl.js";
 import { readPieces } from "../shards/read-pieces.js";
 import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { registerCheckKey } from "./check-key.js";
-import { type OwnerOptions, expectNoOwnerOptions, openAsOwner } from "./open-as-owner.js";
+import { type OwnerOptions, expectNoBundle, openAsOwner } from "./open-as-owner.js";
 import { type KeyFileOptions, withCustodyKey, withKeyFile } from "./opening-keys.js";
 import { registerOwnerKey } from "./owner-key.js";
 import { contextOptions, dataContextOf, writeOpened } from "./sealed-files.js";
@@ -57,19 +57,11 @@ export function registerOpeningCommands(group: Command): void {
     .option("--key-passphrase-file <file>", "file with the passphrase of the key's file")
     .option("--custody <folder>", "data folder of `swarmkeep keys` with the owner's key")
     .option("--owner-key <name>", "the owner's key is this x25519 key in custody")
-    .option(
-      "--device <device>",
-      `refuse data that names another device: ${DEVICE}; with a key its index. With an owner's key, only --require-origin proves the name`,
-    )
+    .option("--device <device>", `open only data that is proven to be of this device: ${DEVICE}; with a key its index`)
     .option(
       "--fleet <fleet>",
-      "with an owner's key: refuse data that names another fleet; only --require-origin proves the name",
-    )
-    .option(
-      "--require-origin <origin>",
-      "with an owner's key: refuse data unless the bundle shows it as `proven`, or at least `retired-keys`",
-    )
-    .option("--accept-forged", "with an owner's key: open data even if the bundle shows that it is forged");
+      "open only data that is proven to be of this fleet; an owner's key takes the proof from a trust bundle, by default KEY.bundle",
+    );
   contextOptions(withTrustOptions(opening)).action(action(open));
   group
     .command("delegate")
@@ -117,16 +109,17 @@ async function openAsRegistrar(
   file: string,
 ): Promise<void> {
   if (key === undefined) await expectNotJoint(file);
-  expectNoOwnerOptions(options);
+  expectNoBundle(options);
   const { out } = options;
   const indexOf = (text: string) => (key === undefined ? indexOfNamed(context, text) : parseCount(text, "--device"));
   const device = options.device === undefined ? undefined : await indexOf(options.device);
-  const given = { ...dataContextOf(options), device };
+  const fleetId = options.fleet === undefined ? undefined : await fleetNumber(context, options.fleet);
+  const given = { ...dataContextOf(options), device, fleetId };
   const origin = await (key === undefined
     ? withMaster(context, (master) => writeOpened(file, out, (sealed) => master.open(sealed, given)))
     : writeOpened(file, out, (sealed) => openWithFleetKey(key, sealed, given)));
   context.print(
-    { file: out, ...origin },
+    { file: out, ...origin, origin: "proven" },
     `opened in ${out}: sealed by device ${origin.device} of fleet ${origin.fleetId} under version ${origin.version}`,
   );
 }

@@ -25,17 +25,20 @@ export function dataContextOf({ sealDomain: domain, associatedData = "" }: Conte
   return { domain, associatedData: parseHex(associatedData, "--associated-data") };
 }
 
+/** Omits the content from each member of a union. */
+type OriginOf<Opened> = Opened extends unknown ? Omit<Opened, "pieces"> : never;
+
 /**
  * Decrypts a sealed file to `out`, but only if all of it is authentic.
  * @param open decrypts; called twice if `out` is a stream, to verify before writing
  * @throws SwarmkeepError `not-a-file` if `file` cannot be read twice in that case; file system errors and errors from
  *   `open`
  */
-export async function writeOpened<Opened extends OpenedData>(
+export async function writeOpened<Opened extends Pick<OpenedData, "pieces">>(
   file: string,
   out: string,
   open: (sealed: AsyncIterable<Uint8Array>) => Promise<Opened>,
-): Promise<Omit<Opened, "pieces">> {
+): Promise<OriginOf<Opened>> {
   const { pieces: first, ...origin } = await open(readPieces(file)).catch(namingSealed(file));
   let unread: OpenedData["pieces"] | undefined = first;
   await writeCheckedOutput(out, async function* () {
@@ -44,7 +47,7 @@ export async function writeOpened<Opened extends OpenedData>(
     unread = undefined;
     yield* pieces;
   }).catch(namingSealed(file));
-  return origin;
+  return origin as OriginOf<Opened>;
 }
 
 /** Returns a handler that rethrows errors, and gives `not-sealed` the file's name and advice for the command line. */

@@ -41,8 +41,14 @@ export interface CommandTrust {
   readonly signal?: AbortSignal;
 }
 
+/** A bundle that the user has stored for a purpose, with its root: the defaults of `--bundle` and `--root`. */
+export interface PinnedBundle {
+  readonly bundle: Uint8Array;
+  readonly rootFingerprint: Uint8Array;
+}
+
 /** Size limit of public answers from validators. */
-const MAXIMUM_BYTES = 100_000;
+export const MAXIMUM_BYTES = 100_000;
 
 /** Size limit of a file with a signed message: two digits for each byte, and room for line breaks. */
 export const MAXIMUM_MESSAGE_FILE = 3 * MAXIMUM_MESSAGE_LENGTH;
@@ -57,12 +63,15 @@ export async function commandTrust(
   context: CommandContext,
   options: TrustOptions,
   recovered?: Uint8Array,
+  pinned?: PinnedBundle,
 ): Promise<CommandTrust & { readonly bundle: Uint8Array }> {
   const checks = await loadChecks();
   const folder = context.dataFolder("device");
   const device = (await hasDataFolder(folder)) ? await readDeviceFiles(folder) : undefined;
   const rootFingerprint =
-    options.root === undefined ? device?.provisioning.rootFingerprint : parseFingerprint(options.root, "--root");
+    options.root === undefined
+      ? (pinned ?? device?.provisioning)?.rootFingerprint
+      : parseFingerprint(options.root, "--root");
   if (rootFingerprint === undefined) {
     throw new SwarmkeepError("no trusted root was given", {
       kind: "usage",
@@ -71,7 +80,8 @@ export async function commandTrust(
         "Give the SHA-256 fingerprint of the mesh's root certificate with --root, or a device's folder with --data.",
     });
   }
-  const offered = await bundleFrom(context, options, device?.bundle);
+  const isStored = pinned !== undefined && (options.bundle ?? options.validator) === undefined;
+  const offered = isStored ? pinned.bundle : await bundleFrom(context, options, device?.bundle);
   const { meshId } = newestFactsIn(offered);
   const own = device && isOfMesh(device, rootFingerprint, meshId) ? device : undefined;
   // A later root in --root may also be later than the delivery's.
@@ -80,6 +90,7 @@ export async function commandTrust(
   const { trust, bundle } = await takeBundle(
     {
       offered,
+      isStored,
       pins: { ...delivered, rootFingerprint, recovered, now: nowSeconds() },
       ofDevice: own?.bundle,
       memory: await memoryPath(context, options, own?.provisioning ?? { meshId }),

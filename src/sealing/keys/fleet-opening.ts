@@ -15,22 +15,22 @@ import type { Pieces } from "../../shards/keys/pieces.js";
 import {
   type Candidate,
   type DataContext,
+  type ExpectedOrigin,
   type Label,
   type OpenedData,
   type SealedData,
+  expectLabel,
   notRetained,
   openSealed,
   openWith,
   otherOrigin,
 } from "./sealed-data.js";
 
-export interface OpenOptions extends DataContext {
-  /** Accepts only data of this device, and tries no other for data that does not name its device. */
-  readonly device?: number | undefined;
-}
+export interface OpenOptions extends DataContext, ExpectedOrigin {}
 
 /**
- * Opens data that a device of the fleet sealed, without the device or a connection.
+ * Opens data that a device of the fleet sealed, without the device or a connection. Each device has a key of its own,
+ * so the result's origin is proven, except against the registrar and other holders of the fleet's key.
  * @throws ShardError `not-sealed`, `not-retained`, `other-origin`, `other-key`
  * @example
  * ```ts
@@ -47,10 +47,14 @@ export async function openWithFleetKey(key: FleetKey, sealed: Pieces, options: O
 export function openWithKeys(keys: readonly FleetKey[], data: SealedData, options: OpenOptions): OpenedData {
   const { label, joint } = data;
   if (joint !== undefined) throw ownerKeyNeeded();
-  if (label === undefined) return openWith(data, options, listed(keys, options.device));
+  if (label === undefined) {
+    const wanted = keys.filter(({ fleetId }) => options.fleetId === undefined || fleetId === options.fleetId);
+    return openWith(data, options, listed(wanted, options.device));
+  }
+  expectLabel(label, options);
   const key = keys.find(({ fleetId }) => fleetId === label.fleetId);
-  if (key === undefined) throw otherOrigin(label, keys.map(({ fleetId }) => `fleet ${fleetId}`).join(", ") || "others");
-  if (label.device !== (options.device ?? label.device)) throw otherOrigin(label, `device ${options.device}`);
+  if (key === undefined)
+    throw otherOrigin(label, keys.map(({ fleetId }) => `fleet ${fleetId}`).join(" or ") || "a fleet of these keys");
   const retained = key.versions.find(({ version }) => version === label.version) ?? ahead(key, label);
   const { fleetId, device, version, envelope } = label;
   if (envelope === undefined) {

@@ -6,6 +6,7 @@ import type { SwarmSignatures } from "../../base/encoding/signatures.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { encapsulatedKey, hpkeOpen, hpkeOpenAgreed } from "../../base/runtime/hpke.js";
 import { wipe } from "../../base/runtime/kdf.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
 import { ShardError } from "../../shards/core/errors.js";
 import type { JointEntry } from "../../shards/core/joint/entry.js";
 import { type JointOrigin, type JointTrust, verifyJointEntry } from "../../shards/core/joint/verify-entry.js";
@@ -14,7 +15,7 @@ import { envelopeContext } from "../../shards/keys/joint-key.js";
 import { isX25519PublicKey } from "../../base/crypto/x25519.js";
 import type { Pieces } from "../../shards/keys/pieces.js";
 import type { OpenOptions } from "./fleet-opening.js";
-import { type OpenedData, type Origin, openSealed, openWith } from "./sealed-data.js";
+import { type OpenedData, type Origin, expectLabel, openSealed, openWith } from "./sealed-data.js";
 
 /** An X25519 key whose secret may be elsewhere, such as in custody. */
 export interface OwnerKey {
@@ -40,42 +41,52 @@ export interface OriginTrust {
 }
 
 export interface OwnerOpenOptions extends OpenOptions {
-  /** Refuses data that names another fleet. Only `requireOrigin` proves that name, or that of `device`. */
-  readonly fleetId?: number | undefined;
   /** The verified mesh, or the reason why there is none. Without it, the origin is `unproven`. */
   readonly mesh?: OriginTrust | { readonly reason: string } | undefined;
-  /** Refuses data with a weaker origin. */
-  readonly requireOrigin?: JointOrigin | undefined;
-  /** Opens data that `mesh` shows to be forged, as `unproven`. */
-  readonly acceptForged?: boolean | undefined;
 }
 
-export interface OwnerOpenedData extends OpenedData {
+/** The joint key under which data was sealed. */
+export interface SealingKey extends Origin {
   readonly period: number;
   readonly turn: number;
   /** Start of the key's period, in seconds since 1970. A device that keeps its key can also seal after the period. */
   readonly from: number;
   /** End of that period. */
   readonly until: number;
-  /**
-   * Whether the committee certified the key for this device. If `unproven`, anybody who knows the owner's public key may
-   * have made the data and its other fields. Revocations and invalidations are not checked.
-   */
-  readonly origin: JointOrigin | "unproven";
-  /** Why the origin is not `proven`. */
-  readonly reason?: string;
 }
 
+/** The committee certified the key for this device. Revocations and invalidations are not checked. */
+export interface ProvenOrigin extends SealingKey {
+  readonly origin: "proven";
+}
+
+export interface ClaimedOrigin {
+  /**
+   * With `retired-keys`, a thief of earlier group keys may have made the data. With `unproven`, so may anybody who knows
+   * the owner's public key.
+   */
+  readonly origin: Exclude<JointOrigin, "proven"> | "unproven";
+  /** Why the origin is not `proven`. */
+  readonly reason: string;
+  /** The data's own statement of its origin. */
+  readonly claimed: SealingKey;
+}
+
+export type OwnerOpenedData = Pick<OpenedData, "pieces"> & (ProvenOrigin | ClaimedOrigin);
+
 /**
- * Opens data that a device sealed under joint shards, without the device, its registrar or a connection.
+ * Opens data that a device sealed under joint shards, without the device, its registrar or a connection. With
+ * `fleetId` or `device`, it fails unless `mesh` proves that origin.
  * @param key the owner's X25519 private key
- * @throws ShardError `not-sealed`, `other-key`, `other-origin`, `origin-unproven`, `origin-forged`
+ * @throws ShardError `not-sealed`, `other-key`, `other-origin`, `origin-unproven`, `origin-forged`; SwarmkeepError
+ *   `expectation-missing`
  * @example
  * ```ts
- * const { origin, pieces } = await openWithOwnerKey(ownerKey, [sealedJointly], { mesh: { trust, bls: checks.bls } });
+ * const mesh = { trust, bls: checks.bls };
+ * const { origin, pieces } = await openWithOwnerKey(ownerKey, [sealedJointly], { fleetId: 1, mesh });
  * origin; // => "proven"
  * Buffer.concat(await Array.fromAsync(pieces)).toString(); // => "23.5 degrees"
- * await openWithOwnerKey(ownerKey, [sealedJointly], { requireOrigin: "proven" }); // throws "origin-unproven"
+ * await openWithOwnerKey(ownerKey, [sealedJointly], { fleetId: 1 }); // throws "origin-unproven"
  * ```
  */
 export async function openWithOwnerKey(
@@ -83,65 +94,58 @@ export async function openWithOwnerKey(
   sealed: Pieces,
   options: OwnerOpenOptions = {},
 ): Promise<OwnerOpenedData> {
+  const isDemanded = options.fleetId !== undefined || options.device !== undefined;
+  // Ignoring this field would open data of unproven origin for a program that has asked for a proof.
+  if (!isDemanded && "requireOrigin" in options) {
+    throw new SwarmkeepError("`requireOrigin` is not an option, and no fleet or device is expected", {
+      kind: "usage",
+      code: "expectation-missing",
+      advice: "Give `fleetId` or `device` instead, which require a proven origin.",
+    });
+  }
   return openSealed(sealed, async (data) => {
     if (data.joint === undefined) {
       throw new ShardError("other-key", "the data was sealed under a registrar's shards, which no owner's key opens");
     }
     const { entry, signed } = data.joint;
     const { fleetId, device, version, period, turn, from, until } = entry;
+    const claimed = { fleetId, device, version, period, turn, from, until };
     // These checks come first, since a key in custody has a quota and may need approvals.
-    expectSealer(entry, options);
-    const { isForged, ...found } = originOf(signed, entry, options.mesh);
-    if (found.origin !== "proven" && found.origin !== (options.requireOrigin ?? found.origin)) {
-      throw new ShardError("origin-unproven", `the data's origin is not proven: ${found.reason}`, found);
-    }
-    if (isForged && options.acceptForged !== true) {
-      throw new ShardError("origin-forged", `the data is forged or modified: ${found.reason}`, {
-        fleetId,
-        device,
-        version,
-      });
+    expectLabel(claimed, options);
+    const doubt = doubtOf(signed, entry, options.mesh);
+    if (isDemanded && doubt !== undefined) {
+      throw new ShardError("origin-unproven", `the data's origin is not proven: ${doubt.reason}`, doubt);
     }
     const both = await openEnvelope(key, entry);
     if (both === undefined) {
-      const message = `the data of fleet ${fleetId}, version ${version}, was sealed for another owner's key, or modified`;
-      throw new ShardError("other-key", message, { fleetId, device, version });
+      const message = `the data names version ${version} of fleet ${fleetId}, and was sealed for another owner's key, or modified`;
+      throw new ShardError("other-key", message, { claimed });
     }
     const keys = splitKeys(both);
     wipe(both);
-    return { ...openWith(data, options, [{ fleetId, device, version, keys }]), period, turn, from, until, ...found };
+    const { pieces } = openWith(data, options, [{ fleetId, device, version, keys }]);
+    return doubt === undefined ? { pieces, ...claimed, origin: "proven" } : { pieces, ...doubt, claimed };
   });
 }
 
-function expectSealer({ fleetId, device, version }: Origin, wanted: OwnerOpenOptions): void {
-  const isOfFleet = fleetId === (wanted.fleetId ?? fleetId);
-  if (isOfFleet && device === (wanted.device ?? device)) return;
-  const accepted = isOfFleet ? `device ${wanted.device}` : `fleet ${wanted.fleetId}`;
-  const message = `the data names device ${device} of fleet ${fleetId}, but only ${accepted} is accepted`;
-  throw new ShardError("other-origin", message, { fleetId, device, version });
-}
-
-function originOf(
+/** Returns undefined if the origin is proven. @throws ShardError `origin-forged` if the mesh disproves it */
+function doubtOf(
   signed: Uint8Array,
-  { generation }: JointEntry,
+  { generation, fleetId, device, version }: JointEntry,
   mesh: OwnerOpenOptions["mesh"],
-): Pick<OwnerOpenedData, "origin" | "reason"> & { readonly isForged?: boolean } {
-  if (mesh === undefined || !("trust" in mesh)) {
-    return { origin: "unproven", reason: mesh?.reason ?? "no trust bundle was given" };
-  }
+): Omit<ClaimedOrigin, "claimed"> | undefined {
+  if (!mesh || !("trust" in mesh)) return { origin: "unproven", reason: mesh?.reason ?? "no trust bundle was given" };
   try {
     const { origin } = verifyJointEntry(signed, mesh.trust, mesh.now ?? seconds(systemClock), mesh.bls);
     if (mesh.reason !== undefined) return { origin: "unproven", reason: mesh.reason };
-    if (origin === "proven") return { origin };
-    return {
-      origin,
-      reason: `the device's key was certified by the retired group keys of generation ${generation}`,
-    };
+    if (origin === "proven") return undefined;
+    return { origin, reason: `the key was certified by the retired group keys of generation ${generation}` };
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     const isNeverUsed = generation === 0 || (error.code === "generation-unknown" && mesh.isNewest === true);
-    const isForged = error.code === "bad-signature" || isNeverUsed;
-    return { origin: "unproven", reason: error.message, isForged };
+    if (error.code !== "bad-signature" && !isNeverUsed) return { origin: "unproven", reason: error.message };
+    const claimed = { fleetId, device, version };
+    throw new ShardError("origin-forged", `the data is forged or modified: ${error.message}`, { claimed });
   }
 }
 

@@ -112,7 +112,7 @@ async function* withLabel(format: number, label: readonly Uint8Array[], bare: Pi
  * is refused, so that a backend does not run out of file descriptors.
  * @throws ShardError `not-sealed`, and the errors of `open`
  */
-export async function openSealed<Opened extends OpenedData>(
+export async function openSealed<Opened>(
   sealed: Pieces,
   open: (data: SealedData) => Promise<Opened> | Opened,
 ): Promise<Opened> {
@@ -175,7 +175,7 @@ export function openWith(data: SealedData, context: DataContext, candidates: Ite
   throw unreadable(
     data.label === undefined
       ? "it names no version, and no retained one opens it with this domain and associated data"
-      : `it was sealed under version ${data.label.version} with another key, domain or associated data, or modified`,
+      : `it names version ${data.label.version}, but was sealed with another key, domain or associated data, or modified`,
   );
 }
 
@@ -195,14 +195,28 @@ function unreadable(problem: string): ShardError {
   return new ShardError("not-sealed", `the message cannot be opened: ${problem}`);
 }
 
-/** Returns the error for data of a fleet or device whose keys are elsewhere. @param own such as "fleet 3" */
-export function otherOrigin({ fleetId, device, version }: Origin, own: string): ShardError {
-  const message = `the data was sealed by device ${device} of fleet ${fleetId}, but these keys are those of ${own}`;
-  return new ShardError("other-origin", message, { fleetId, device, version });
+/** The fleet and device that a caller demands of sealed data. */
+export interface ExpectedOrigin {
+  /** Opens only data that is proven to be of this fleet. */
+  readonly fleetId?: number | undefined;
+  /** Opens only data that is proven to be of this device. */
+  readonly device?: number | undefined;
 }
 
-/** @param why completes the message "the data was sealed under version V of fleet F, which ..." */
+/** Compares a label, which is not authenticated yet, with the demand. @throws ShardError `other-origin` */
+export function expectLabel(label: Origin, { fleetId = label.fleetId, device = label.device }: ExpectedOrigin): void {
+  if (fleetId !== label.fleetId) throw otherOrigin(label, `fleet ${fleetId}`);
+  if (device !== label.device) throw otherOrigin(label, `device ${device}`);
+}
+
+/** Returns the error for a label that names another fleet or device. @param own such as "fleet 3" */
+export function otherOrigin({ fleetId, device, version }: Origin, own: string): ShardError {
+  const message = `the data claims to be of device ${device} in fleet ${fleetId}, not of ${own}`;
+  return new ShardError("other-origin", message, { claimed: { fleetId, device, version } });
+}
+
+/** @param why completes the message "the data names version V of fleet F, which ..." */
 export function notRetained({ fleetId, device, version }: Origin, why: string): ShardError {
-  const message = `the data was sealed under version ${version} of fleet ${fleetId}, which ${why}`;
-  return new ShardError("not-retained", message, { fleetId, device, version });
+  const message = `the data names version ${version} of fleet ${fleetId}, which ${why}`;
+  return new ShardError("not-retained", message, { claimed: { fleetId, device, version } });
 }

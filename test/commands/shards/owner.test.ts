@@ -95,7 +95,7 @@ describe("the commands of a fleet's owner", () => {
     }
     await put("key", encodeFleetKey({ fleetId: 1, key: seed("key"), next: 1, chain: seed("chain"), versions: [] }));
     expectSentence(await open("--key", file("key")), "refused", "other-key");
-    expectSentence(await open("--key", file("key"), "--require-origin", "proven"), "usage", "option-conflict");
+    expectSentence(await open("--key", file("key"), "--bundle", file("key")), "usage", "option-conflict");
   });
 
   it("refuses an envelope whose sender's key has small order", async () => {
@@ -113,7 +113,7 @@ describe("the commands of a fleet's owner", () => {
     };
     const pinned = ["--root", createHash("sha256").update(root).digest("hex"), "--memory", file("memory")];
     const checked = ["--key", file("key"), "--bundle", await bundleOf(1), ...pinned];
-    const required = ["--require-origin", "proven"];
+    const required = ["--fleet", "1"];
     expectSentence(await open("--key", file("key"), ...required), "refused", "origin-unproven");
     expectSentence(await open(...checked, "--fleet", "2"), "refused", "other-origin");
     expect(existsSync(file("opened"))).to.equal(false);
@@ -132,8 +132,32 @@ describe("the commands of a fleet's owner", () => {
       origin: "proven",
     });
     await bundleOf(2);
-    expect(json(await open(...checked, "--json"))).to.include({ origin: "unproven" });
+    expect(json(await open(...checked, "--json"))).to.have.all.keys("file", "origin", "reason", "claimed");
     expectSentence(await open(...checked, ...required), "refused", "origin-unproven");
+  });
+
+  it("the bundle that `shards owner-key` stores beside the key proves an origin without further options", async () => {
+    const now = Math.floor(Date.now() / 1000);
+    const times = { notBefore: now - 86_400, notAfter: now + 86_400 };
+    const root = await makeRoot(rootHolder, times);
+    const crossCertificates = [await makeCrossCertificate(root, { generation: 1 }, times)];
+    const bundle = await put("bundle", encodeBundle({ root, crossCertificates, committeeList: undefined }));
+    const create = (pin: string) =>
+      shards("owner-key", "--out", file("new"), "--bundle", bundle, "--root", pin, "--json");
+    expect((await create("00".repeat(32))).code).not.to.equal(0);
+    expect(["new", "new.bundle"].map(file).filter(existsSync)).to.deep.equal([]);
+    const { publicKey = "" } = json(await create(createHash("sha256").update(root).digest("hex")));
+    const named = ["--key", file("new"), "--fleet", "1", "--device", "7"];
+
+    await put("sealed", await sealedJointly({ owner: await readOwnerOption(publicKey), isCertified: false }));
+    expectSentence(await open(...named), "refused", "origin-forged");
+    expect(existsSync(file("opened"))).to.equal(false);
+    await sealFor(publicKey);
+    expect(json(await open(...named, "--json"))).to.include({ origin: "proven", device: 7 });
+
+    await put("new.bundle", "damaged");
+    expect((await open(...named)).stderr).to.contain("new.bundle is not a trust bundle");
+    expect(json(await open("--key", file("new"), "--json"))).to.include({ origin: "unproven" });
   });
 
   it("refuses forged data also with a bundle that has expired, which proves no origin", async () => {
@@ -145,7 +169,7 @@ describe("the commands of a fleet's owner", () => {
     const pinned = ["--root", createHash("sha256").update(root).digest("hex"), "--memory", file("memory")];
     const checked = ["--key", file("key"), "--bundle", bundle, ...pinned];
     expect(json(await open(...checked, "--json"))).to.include({ origin: "unproven" });
-    expectSentence(await open(...checked, "--require-origin", "retired-keys"), "refused", "origin-unproven");
+    expectSentence(await open(...checked, "--device", "7"), "refused", "origin-unproven");
     const forged = await readFile(file("sealed"));
     forged[46 + forged.readUInt16BE(49)]! ^= 1;
     await put("sealed", forged);
@@ -162,7 +186,9 @@ describe("the commands of a fleet's owner", () => {
       await keys("create", "owner", "--kind", "x25519", "--daily", "1", "--custodian", ...named);
       await sealFor((await keys("show", "owner"))["recipient"]);
       const inCustody = ["--custody", file("client"), "--owner-key", "owner", "--json"];
-      expect(json(await shards("open", file("sealed"), "--out", "/dev/null", ...inCustody))).to.include({ device: 7 });
+      expect(json(await shards("open", file("sealed"), "--out", "/dev/null", ...inCustody))).to.nested.include({
+        "claimed.device": 7,
+      });
     } finally {
       for (const server of servers) await server.stop();
     }

@@ -63,7 +63,7 @@ async function verifyByName(
   const trust = `--fleet plant --validator ${validators[0]?.endpoint} --root ${await rootOf(registrar)}`;
   for (const command of [
     "shards verify data.sealed --signature data.sig",
-    "shards open data.sealed --key owner.key --out data.txt --require-origin proven",
+    "shards open data.sealed --key owner.key --out data.txt",
   ])
     expect(await printedBy(registrar, `swarmkeep ${command} ${trust}`)).to.contain("plant was taken as fleet");
 }

@@ -53,6 +53,25 @@ describe("sealed data", () => {
   const openingId = async (version: number): Promise<string> =>
     hexlify(shardId(deviceShardKeys(await rootOf()).naming, version, OPENING_INDEX));
 
+  it("a registrar's keys open no data for a caller that names another fleet or device", async () => {
+    await world.generate();
+    const [{ data }, bare, key] = [await world.seal("text"), await sealBare("text"), await delegate()];
+    const { fleetId, device } = await openWithFleetKey(key, [data]);
+    for (const [sealed, code] of [
+      [data, "other-origin"],
+      [bare, "not-sealed"],
+    ] as const) {
+      expect(await textOf(openWithFleetKey(key, [sealed], { fleetId, device }))).to.equal("text");
+      for (const named of [{ fleetId: 2 }, { fleetId: Number.NaN }, { device: device + 1 }, { device: Number.NaN }]) {
+        await expectFailure(openWithFleetKey(key, [sealed], named), code);
+      }
+      await expectFailure(
+        world.withMaster((master) => master.open([sealed], { fleetId: 2 })),
+        code,
+      );
+    }
+  });
+
   it("opens only while its version is in force if the retention is zero, and is erased after a warning", async () => {
     await world.generate();
     const lasting = await world.seal("lasting");

@@ -52,7 +52,7 @@ export function verifyJointEntry(
 /** Accepts earlier keys only if they are known, and an unbroken chain of successions leads to the keys in force. */
 function expectSuccession({ generation, from }: JointEntry, trust: JointTrust): void {
   const [own, ...later] = trust.generations.filter((one) => one.generation >= generation);
-  const certified = `the device's key was certified by generation ${generation}`;
+  const certified = `the key names generation ${generation}`;
   const retired = later[0]?.link?.since;
   if (own?.generation !== generation || retired === undefined || later.some(({ link }) => link === undefined)) {
     const message = `${certified}, from which no succession leads to generation ${trust.generation}, as after a recovery`;
