@@ -6,7 +6,6 @@ import { type KeyObject, createPrivateKey, createPublicKey, generateKeyPairSync 
 
 import { equalBytes } from "../base/crypto/bytes.js";
 import { readLimited, writeIfAbsent } from "../base/runtime/atomic-file.js";
-import { seconds, systemClock } from "../base/runtime/clock.js";
 import { HeadMemory } from "../ca/core/head-memory.js";
 import { withSender } from "../committee/client/ledger.js";
 import type { Agent } from "../device/agent.js";
@@ -91,8 +90,14 @@ async function useKey(local: LocalMesh, agent: Agent, joint: Posted, progress: P
     const digest = await messageDigest([READINGS]);
     const { signature } = await shards.signOnce(digest, { offline: true });
     const drlProof = await patiently(() => agent.drlProof());
-    const [now, memory] = [seconds(systemClock), new HeadMemory(undefined, () => undefined)];
-    const { device } = verifyJointSignature(signature, digest, { trust, drlProof, now, memory, checks });
+    const memory = new HeadMemory(undefined, () => undefined);
+    const { device } = verifyJointSignature(signature, digest, {
+      trust,
+      drlProof,
+      memory,
+      checks,
+      fleetId: joint.fleetId,
+    });
     const detail = `a one-time signature of device ${device} verifies offline, with a bundle and a revocation proof`;
     return { detail, value: undefined };
   });

@@ -38,6 +38,7 @@ interface Signer {
   readonly version: number;
   readonly period: number;
   readonly turn: number;
+  readonly from: number;
   readonly until: number;
   readonly root: string;
 }
@@ -87,16 +88,18 @@ describe("joint shards in a swarm of processes", function () {
     await settle();
   }
 
-  async function verifyOffline({ path, device }: Reading): Promise<Signer> {
+  async function verifyOffline({ path, device }: Reading, ...more: string[]): Promise<Signer> {
     const validator = `--validator=127.0.0.1:${mesh.validator(2).place.port}`;
     const files = [`--out=${file("proof")}`, `--bundle-out=${file("bundle")}`];
     await eventually("a validator has the device's revocation proof", () =>
       run(file("courier"), `drl proof --device ${device.index}`, validator, ...files, ...trust()),
     );
-    return verify({ path, device }, `--proof=${file("proof")}`, ...bundle());
+    return verify({ path, device }, `--proof=${file("proof")}`, ...bundle(), ...more);
   }
 
-  const verifyOnLedger = (reading: Reading): Promise<Signer> => verify(reading, `--mesh=${mesh.meshFile}`);
+  const verifyOnLedger = (reading: Reading, ...more: string[]): Promise<Signer> =>
+    verify(reading, `--mesh=${mesh.meshFile}`, ...more);
+  const inTime = ({ from }: Signer): string => `--received-at=${from}`;
   const verify = ({ path, device }: Reading, ...against: string[]): Promise<Signer> =>
     run(file("verifier"), `shards verify --device ${device.index}`, path, `--signature=${path}.sig`, ...against);
 
@@ -185,8 +188,8 @@ describe("joint shards in a swarm of processes", function () {
     await rekey();
     const rekeyed = await recordAfter(handedOver);
     expect([handedOver.generation, rekeyed.generation]).to.deep.equal([1, 2]);
-    await verifyOffline(first);
-    for (const reading of [first, rekeyed]) await verifyOnLedger(reading);
+    await verifyOffline(first, inTime(first));
+    for (const reading of [first, rekeyed]) await verifyOnLedger(reading, inTime(reading));
     await expectOwnerOpensAll();
   });
 
@@ -196,13 +199,13 @@ describe("joint shards in a swarm of processes", function () {
     await cp(stolen.folder, file("copy"), { recursive: true });
     await run(file("copy"), "device revoke --reason keyCompromise");
     await eventually("the revocation is in a head", () =>
-      expectRefusal(verifyOffline(last), "revoked").then(() => true),
+      expectRefusal(verifyOffline(last, inTime(last)), "revoked").then(() => true),
     );
     await mesh.skipPast(last.until);
     await untilServing();
     await expectRefusal(run(stolen.folder, "device reconstruct"), "revoked");
     await expectRefusal(run(stolen.folder, "device seal", last.path, `--out=${file("refused")}`), "revoked");
-    await expectRefusal(verifyOnLedger(last), "revoked");
+    await expectRefusal(verifyOnLedger(last, inTime(last)), "revoked");
     await expectOwnerOpensAll();
   });
 
@@ -224,7 +227,8 @@ describe("joint shards in a swarm of processes", function () {
     expect((await alert("monitor", ["rotate-shards"])).body).to.include({ version: 2, endedVersion: 1 });
     await settle();
     expect(await record(meter)).to.include({ version: 2, turn: 0 });
-    expect(await verifyOnLedger(first)).to.include({ version: 1, status: "ended" });
+    await expectRefusal(verifyOnLedger(first), "key-ended");
+    expect(await verifyOnLedger(first, inTime(first))).to.include({ version: 1, status: "active" });
     await expectOwnerOpensAll();
   });
 });

@@ -100,7 +100,7 @@ describe("keys in shards in a swarm of processes", () => {
     const root = /--one-time-root ([0-9a-f]{64})/.exec(signed)?.[1] ?? "";
     const verify = ["shards", "verify", file("firmware"), "--signature", file("signature"), "--root", root];
     expect(await succeed(verify)).to.contain("key 0 of 4");
-    const onMesh = await succeed([...verify.slice(0, -2), "--mesh", mesh.meshFile]);
+    const onMesh = await succeed([...verify.slice(0, -2), "--mesh", mesh.meshFile, `--fleet=${fleetId}`]);
     expect(onMesh).to.contain(`device       ${fleet.batch.facts.base} of fleet ${fleetId}`);
     const iv = await succeed(own("iv", file("firmware"), "--offline"));
     expect(iv).to.match(/^[0-9a-f]{32}$/);

@@ -6,7 +6,7 @@ import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { checkedScope, parseDuration } from "../../base/runtime/option-values.js";
 import { writeOutput } from "../../base/runtime/output.js";
-import { secondsOf } from "../../base/statements/text.js";
+import { timeOfReceipt } from "../shared/receipt-option.js";
 import { type CommandContext, action, describe, readInput } from "../../terminal/command.js";
 import { describeCertificate, describeHead, describeMessage } from "../shared/describe-objects.js";
 import { MAXIMUM_MESSAGE_FILE, type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";
@@ -122,16 +122,4 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
     ...describeGrace(result.grace),
   };
   context.print({ accepted: true, ...facts, content }, `accepted\n${describe(facts, "  ")}`);
-}
-
-function timeOfReceipt(text: string): number {
-  // Drop fractions of a second, which message queues often include.
-  const seconds = secondsOf(text.replace(/\.\d+(?=Z$|[+-]\d\d:\d\d$|$)/, ""));
-  // Reject a date without a time. It would mean midnight, and so accept a device that was revoked later that day.
-  if (seconds !== undefined && !/^\s*\d+-\d+-\d+\s*$/.test(text)) return seconds;
-  throw new SwarmkeepError(`--received-at must be a time, not ${JSON.stringify(text.slice(0, 80))}`, {
-    kind: "usage",
-    code: "bad-time",
-    advice: "Write it with its zone, such as 2027-01-15T08:00:00Z, or as seconds since 1970.",
-  });
 }

@@ -104,7 +104,7 @@ export function registerShardCommands(group: Command, withShards: WithShards): v
         context.print(
           { index, count, root, file: out, fleetId, version, ...joint },
           joint.period !== undefined
-            ? `${signed}, period ${joint.period}, turn ${joint.turn}: ${onLedger} --refuse-ended`
+            ? `${signed}, period ${joint.period}, turn ${joint.turn}: ${onLedger}`
             : [
                 `${signed}: ${onLedger}`,
                 `without the mesh, and so without a check of the signer: ${verify} --one-time-root ${name}`,

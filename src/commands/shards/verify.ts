@@ -20,6 +20,7 @@ import {
   type OneTimeSignature,
   decodeOneTimeSignature,
   messageDigest,
+  markUsed,
   verifyOnce,
 } from "../../shards/keys/one-time-keys.js";
 import { type CommandContext, action, parseHex } from "../../terminal/command.js";
@@ -29,20 +30,21 @@ import { COSE_ALG } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
 import { decodeJointEntry } from "../../shards/core/joint/entry.js";
 import { type JointSigner, jointEntryOf, verifyJointSignature } from "../../shards/keys/joint-signature.js";
-import type { OneTimeSigner } from "../../shards/keys/one-time-signer.js";
+import { type OneTimeSigner, checkExpectedSigner } from "../../shards/keys/one-time-signer.js";
 import { withTrustOptions } from "../certificates/drl.js";
 import { fetchNewestProof } from "../certificates/fetch-proof.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "../certificates/grace-option.js";
 import { type ListAgeOption, listAgeOf, listAgeOption } from "../certificates/list-age-option.js";
 import { describeHead } from "../shared/describe-objects.js";
 import { fleetNumber } from "../shared/fleet-option.js";
+import { timeOfReceipt } from "../shared/receipt-option.js";
 import { type CommandTrust, type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";
 import { decodeFile } from "../shared/wrong-file.js";
 
 interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption {
   readonly proof?: string;
   readonly retiredKeys?: boolean;
-  readonly refuseEnded?: boolean;
+  readonly receivedAt?: string;
   readonly signature: string;
   readonly mesh?: string;
   readonly device?: string;
@@ -57,12 +59,10 @@ type Signer = OneTimeSigner & Partial<JointSigner>;
 const STATUS: Readonly<Record<OneTimeSigner["status"], string>> = {
   active: "in force",
   grace: "in its grace period",
-  ended: "ended; the signature does not show that it was made before the end, so --refuse-ended refuses it",
 };
 
 /** Without the ledger, only the key's certified times are known. */
 const OFFLINE_STATUS: typeof STATUS = {
-  ...STATUS,
   active: "within its period",
   grace: "past its period, but within the time allowed for an outage",
 };
@@ -85,8 +85,11 @@ export function registerVerify(group: Command): void {
       "--retired-keys",
       "accept a joint key from before a re-key, which a thief of the old group keys could forge",
     )
-    .option("--refuse-ended", "refuse a key whose period or version has ended; only --mesh sees an early rotation")
-    .option("--device <index>", "accept only this device")
+    .option(
+      "--received-at <date>",
+      "for an archived signature: the time of its receipt by your own clock, such as 2027-01-15T08:00:00Z, when its key has to be in force; by default now",
+    )
+    .option("--device <index>", "accept only this device; it or --fleet is required, except with --one-time-root")
     .option("--fleet <fleet>", "accept only devices of this fleet")
     .option("--scope <scope>", "with --mesh: scope in the device's certificate, if a part of its fleet is limited")
     .option(
@@ -115,7 +118,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
   const seen = used === undefined ? undefined : await readUsed(used);
   const name = bytesToHex(tree);
   const indexes = new Set(seen?.[name] ?? []);
-  if (!verifyOnce(signed, tree, digest, indexes)) {
+  if (signer === undefined && !verifyOnce(signed, tree, digest, undefined, expected.receivedAt)) {
     throw new SwarmkeepError(
       `${options.signature} is not a valid signature over ${file} by a one-time key under this root`,
       {
@@ -127,6 +130,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
       },
     );
   }
+  markUsed(signed, indexes);
   // Record the key as used before printing the result, on which the caller may act.
   if (used !== undefined) {
     await writeOutput(used, `${JSON.stringify({ ...seen, [name]: [...indexes] })}\n`);
@@ -134,9 +138,9 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
   const lines =
     signer === undefined
       ? [
-          "not proven   whose root this is, and whether its device is revoked or limited or its version invalidated: use --mesh",
+          "not proven   whose root this is, and whether its device is revoked or limited or its version ended or invalidated: use --mesh",
         ]
-      : describeSigner(signer, expected);
+      : describeSigner(signer, expected.receivedAt);
   const { head, grace, ...facts }: Partial<Signer> = signer ?? {};
   const checked = { isSignerChecked: signer !== undefined, isLedgerChecked: mesh !== undefined };
   context.print(
@@ -152,23 +156,22 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
   );
 }
 
-function describeSigner(signer: Signer, expected: SignerOptions): string[] {
+function describeSigner(signer: Signer, receivedAt: number | undefined): string[] {
   const { device, fleetId, version, status, period, turn, from, until, generation, origin, head, grace } = signer;
   const standing = head === undefined ? "not revoked, held or limited" : `not revoked or held at ${when(head.issued)}`;
   const key =
     from === undefined || until === undefined
       ? ""
       : `, period ${period} (${when(from)} to ${when(until)}), turn ${turn}`;
-  const isAnyone = expected.device === undefined && expected.fleetId === undefined;
+  const time = receivedAt === undefined ? "" : ` at ${when(receivedAt)}`;
   const unproven = [
     head && "that its version was not invalidated, shortened or replaced, nor the device limited: use --mesh",
     grace && "that the device was not revoked since: the revocation head has expired",
     origin === "retired-keys" && `that no thief of the retired group keys of generation ${generation} forged it`,
-    isAnyone && "that this is the signer you expect: any registrar's device passes without --device or --fleet",
   ];
   return [
     `device       ${device} of fleet ${fleetId}: ${standing}`,
-    `version      ${version}${key}: ${(head === undefined ? STATUS : OFFLINE_STATUS)[status]}`,
+    `version      ${version}${key}: ${(head === undefined ? STATUS : OFFLINE_STATUS)[status]}${time}`,
     ...unproven.flatMap((text) => (text ? [`not proven   ${text}`] : [])),
   ];
 }
@@ -189,24 +192,24 @@ async function expectationsOf(
   root: string | undefined,
   trustOf: () => Promise<CommandTrust>,
 ): Promise<SignerOptions> {
-  const { mesh, device, fleet, scope, retiredKeys, refuseEnded } = options;
+  const { mesh, device, fleet, scope, retiredKeys, receivedAt } = options;
   if ([mesh !== undefined, usesBundle(options), root !== undefined].filter(Boolean).length !== 1) {
     throw conflict("exactly one of --mesh, a bundle with a revocation proof, and --one-time-root is required");
   }
-  if (root !== undefined && (device ?? fleet ?? retiredKeys ?? refuseEnded) !== undefined) {
-    throw conflict(
-      "a one-time root proves no signer, so --device, --fleet, --retired-keys and --refuse-ended cannot apply",
-    );
+  if (root !== undefined && (device ?? fleet ?? retiredKeys) !== undefined) {
+    throw conflict("a one-time root proves no signer, so --device, --fleet and --retired-keys cannot apply");
   }
   if (scope !== undefined && mesh === undefined) throw conflict("--scope is for limits, which only --mesh can check");
   const lookup = { mesh: async () => (mesh === undefined ? (await trustOf()).trust : readMeshFile(mesh)) };
-  return {
+  const expected = {
     device: device === undefined ? undefined : parseCount(device, "--device", MAXIMUM_INDEXES - 1),
     fleetId: fleet === undefined ? undefined : await fleetNumber(context, fleet, lookup),
     scope: scope === undefined ? undefined : checkedScope(scope),
     retiredKeys,
-    refuseEnded,
+    receivedAt: receivedAt === undefined ? undefined : timeOfReceipt(receivedAt),
   };
+  if (root === undefined) checkExpectedSigner(expected);
+  return expected;
 }
 
 function conflict(message: string): SwarmkeepError {

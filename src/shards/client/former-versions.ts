@@ -8,7 +8,13 @@ import { BlockRanges } from "../../ledger/block-ranges.js";
 import { type MeshContracts, contractsAt } from "../../ledger/contracts.js";
 import type { LedgerEvent } from "../../ledger/events.js";
 import type { Place } from "../../ledger/places.js";
-import type { MapFields, MapVersion, ShardMapState } from "../ledger/shard-map-state.js";
+import {
+  type MapFields,
+  type MapStatus,
+  type MapVersion,
+  type ShardMapState,
+  mapStatus,
+} from "../ledger/shard-map-state.js";
 
 export interface FleetHistory {
   readonly fleetId: number;
@@ -53,6 +59,30 @@ export async function formerVersion(
     found = { fleetId, subject, map: terms, holders: "", invalidated: isInvalid, isLeft: true };
   }
   return found;
+}
+
+/**
+ * Returns the status at `time` of a version that a move has left behind. It ended with that move at the latest.
+ * @param time seconds since 1970
+ */
+export async function statusBeforeMove(
+  { places, runner }: FleetHistory,
+  { fleetId, subject, map }: MapVersion,
+  time: number,
+): Promise<MapStatus> {
+  // An earlier move may have copied the version, so the newest contracts that have it decide.
+  for (const [i, { move }] of [...places.slice(1).entries()].toReversed()) {
+    const { shards } = contractsAt((places[i] as Place).addresses, runner);
+    const { terms } = await shards.mapOf(fleetId, subject, map.version);
+    if (terms.root !== map.root || Number(terms.validFrom) !== Number(map.validFrom)) continue;
+    const moved = move && (await runner.provider?.getBlock(move.blockNumber));
+    if (!moved || time >= moved.timestamp) break;
+    const next = await shards.mapOf(fleetId, subject, Number(map.version) + 1);
+    const end = Math.min(Number(map.validUntil), Number(next.terms.validFrom) || Infinity);
+    const times = { validFrom: Number(map.validFrom), end, graceSeconds: Number(map.graceSeconds) };
+    return mapStatus({ ...times, invalidated: false }, time);
+  }
+  return "ended";
 }
 
 /** Returns whether a version was posted or invalidated at a former contract after the move to `next`. */

@@ -6,7 +6,7 @@ import { nobleBls } from "../../base/crypto/bls.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { checkEntry, decodeEntry, decodePlacedEntry } from "../keys/entry.js";
-import { type FleetHistory, formerVersion } from "./former-versions.js";
+import { type FleetHistory, formerVersion, statusBeforeMove } from "./former-versions.js";
 import { ShardError } from "../core/errors.js";
 import { decodeJointEntry } from "../core/joint/entry.js";
 import { certifiedSigner } from "../keys/joint-signature.js";
@@ -15,12 +15,14 @@ import {
   type ExpectedSigner,
   type OneTimeSigner,
   type Signer,
-  expectNotEnded,
+  checkExpectedSigner,
   expectSigned,
   expectSigner,
+  keyEnded,
   recordUse,
   signedBy,
 } from "../keys/one-time-signer.js";
+import { receiptTime } from "../keys/receipt.js";
 import { ledgerJointTrust } from "./ledger-joint-trust.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { scopeContains, scopesOverlap } from "../../base/statements/scope.js";
@@ -44,7 +46,7 @@ export interface VerifierMesh {
   readonly provider: ContractRunner;
   /** First block to search for events; 0 by default. */
   readonly deployedBlock?: number | undefined;
-  /** Address of the attestation log. If omitted, holds that result from attestation are not checked. */
+  /** Address of the attestation log, by default that of `file`. Without it, holds that result from attestation are not checked. */
   readonly attestationLog?: string | undefined;
   /**
    * The mesh file. If given, old events are replaced by the committee's snapshot, and the file's endpoints are used.
@@ -80,13 +82,13 @@ interface Identified {
 const STATUS: Readonly<Record<number, OneTimeSigner["status"]>> = { 2: "active", 3: "grace" };
 
 /**
- * Verifies a one-time signature, and returns the device and shard version that made it. Fails if the device is now
- * revoked, held or excluded from that version, or if the version is invalidated. This also applies to signatures made
- * earlier, since a signature carries no time.
+ * Verifies a one-time signature, and returns the device and shard version that made it. Fails if its key had ended at the
+ * receipt. It also fails if the device is now revoked, held or excluded from that version, or if the version is
+ * invalidated, whenever the signature was received.
  * @param digest result of `messageDigest` in `swarmkeep/shards`
- * @throws SwarmkeepError `no-entry`, `bad-signature`, `wrong-signer`, `revoked`, `on-hold`, `map-limited`,
- *   `scope-needed`; ShardError `map-mismatch`, `map-invalid`, `map-pending`, `key-ended`, `key-used`; Refusal
- *   `malformed`, and with joint shards `generation-old`, `generation-unknown`; errors of the provider
+ * @throws SwarmkeepError `expectation-missing`, `bad-time`, `no-entry`, `bad-signature`, `wrong-signer`, `revoked`,
+ *   `on-hold`, `map-limited`, `scope-needed`; ShardError `map-mismatch`, `map-invalid`, `map-pending`, `key-ended`,
+ *   `key-used`; Refusal `malformed`, and with joint shards `generation-old`, `generation-unknown`; errors of the provider
  * @example
  * ```ts
  * const signer = await verifyDeviceSignature(signature, digest, { anchor: address, provider }, { fleetId: 1 });
@@ -97,8 +99,9 @@ export async function verifyDeviceSignature(
   signature: OneTimeSignature,
   digest: Uint8Array,
   mesh: VerifierMesh,
-  options: SignerOptions = {},
+  options: SignerOptions,
 ): Promise<OneTimeSigner> {
+  checkExpectedSigner(options);
   const { jointEntry } = signature;
   const {
     fleet,
@@ -110,16 +113,24 @@ export async function verifyDeviceSignature(
     : identifyByCommittee({ ...signature, jointEntry }, digest, mesh, options));
   const { device, fleetId, version } = found;
   const signer = { device, fleetId, version };
-  if (now < map.map.validFrom) throw new ShardError("map-pending", `${signedBy(signer)}, which has not begun`, signer);
+  const receivedAt = receiptTime(options.receivedAt, now);
+  if (receivedAt < map.map.validFrom)
+    throw new ShardError("map-pending", `${signedBy(signer)}, which has not begun`, signer);
   await expectNotBarred(fleet, mesh, signer);
   expectNotLimited(fleet, map, signer, options.scope, now);
-  // A version that was not copied when the mesh moved to new contracts has no status there, and counts as ended.
-  const stored = map.isLeft === true ? 0n : await fleet.contracts.shards.statusAt(fleetId, map.subject, version, now);
-  const status = STATUS[Number(stored)] ?? "ended";
-  const result = status === "active" || found.status === "ended" ? found : { ...found, status };
-  expectNotEnded(result, options);
-  recordUse(signature, found.root, digest, options.used);
-  return result;
+  const status = await statusAt(fleet, map, receivedAt);
+  if (status === undefined) throw keyEnded(signer, receivedAt);
+  recordUse(signature, found.root, options.used);
+  return status === "active" ? found : { ...found, status };
+}
+
+/** Returns undefined if the version was not in force at that time. */
+async function statusAt(fleet: Fleet, version: MapVersion, time: number): Promise<OneTimeSigner["status"] | undefined> {
+  const { fleetId, subject, map, isLeft } = version;
+  if (isLeft !== true)
+    return STATUS[Number(await fleet.contracts.shards.statusAt(fleetId, subject, map.version, time))];
+  const status = await statusBeforeMove(fleet, version, time);
+  return status === "active" || status === "grace" ? status : undefined;
 }
 
 async function identifyByMap(
@@ -241,7 +252,7 @@ async function mapOfEntry(
 
 async function expectNotBarred(
   { contracts }: Fleet,
-  { attestationLog, provider }: VerifierMesh,
+  { file, attestationLog = file?.attestationLog, provider }: VerifierMesh,
   signer: Signer,
 ): Promise<void> {
   const { revocations } = contracts;

@@ -8,11 +8,11 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
  * - `map-ended`, `map-pending`, `map-invalid`: the map is not valid at this time, or was invalidated.
  * - `not-sealed`: a message cannot be opened under this key, epoch and associated data.
  * - `not-retained`: the keys of the version under which data was sealed are not here, or their time is over.
- * - `other-origin`: data was sealed by another device or fleet than that of the keys.
+ * - `other-origin`: sealed data names another device or fleet than the demanded one, or that of the keys.
  * - `other-key`: data was sealed for another owner, or needs another kind of key.
- * - `origin-unproven`: the origin of sealed data is weaker than required.
+ * - `origin-unproven`: a fleet or device was demanded, but the origin of the sealed data is not proven.
  * - `origin-forged`: the mesh's group keys show that the committee did not certify the key of sealed data.
- * - `key-ended`: a signature's key has ended, and the verifier refuses such keys.
+ * - `key-ended`: a signature's key had ended when the verifier received it.
  * - `budget-spent`: a key has reached its limit of messages or signatures.
  * - `key-used`: a one-time key was used before.
  * - `bad-scheme`: the numbers of shards and threshold are invalid for the scheme.
@@ -52,11 +52,11 @@ const ADVICE: Readonly<Record<ShardErrorCode, string>> = {
   "other-key":
     "Open data of joint shards with the owner's key of its version (`swarmkeep shards open --key`), and other data with the registrar's folder or a delegated key.",
   "origin-unproven":
-    "Check it with the mesh's newest trust bundle. If the origin stays unproven, use the data only if you know its source by other means.",
+    "Give the mesh's newest trust bundle with `swarmkeep shards open --validator` or `--bundle`, and `--root`; in a program, `mesh`. If you know the data's source by other means, open it without naming a fleet or device.",
   "origin-forged":
-    "Check that the trust bundle is that of the device's mesh. If it is, do not trust the data. To read it anyway, give `swarmkeep shards open --accept-forged`, or the library's `acceptForged`.",
+    "Check that the trust bundle is that of the device's mesh. If it is, do not trust the data. To read it anyway, open it without a bundle, fleet or device.",
   "key-ended":
-    "Have the device sign again. If you received the signature before its key ended, verify it without `swarmkeep shards verify --refuse-ended`, or the library's `refuseEnded`.",
+    "Have the device sign again. If you received the signature before its key ended, give that time with `swarmkeep shards verify --received-at`, or the library's `receivedAt`.",
   "budget-spent": "Rotate the shards, or continue in the next epoch.",
   "key-used": "Sign with the next one-time key.",
   "bad-scheme":

@@ -1,6 +1,7 @@
 /** Verifies a one-time signature of joint shards without the ledger (docs/protocol/joint-shards.md). */
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
 import { type DrlHead, type HeadTrust, type ProofVerifier, decodeDrlProof, verifyDrlProof } from "../../ca/core/drl.js";
@@ -12,20 +13,22 @@ import {
   type ExpectedSigner,
   type JointKey,
   type OneTimeSigner,
-  expectNotEnded,
+  checkExpectedSigner,
   expectSigned,
   expectSigner,
+  keyEnded,
   recordUse,
   signedBy,
 } from "./one-time-signer.js";
+import { receiptTime } from "./receipt.js";
 
-export interface JointVerification extends ExpectedSigner, Omit<ProofVerifier, "receivedAt"> {
+export interface JointVerification extends ExpectedSigner, Omit<ProofVerifier, "receivedAt" | "now"> {
   /** A verified bundle, from `nextBundle` of `swarmkeep/verify`. */
   readonly trust: JointTrust & HeadTrust;
   /** The encoded revocation proof of the signer, whom `decodeJointEntry` names. */
   readonly drlProof: Uint8Array;
-  /** Seconds since 1970. */
-  readonly now: number;
+  /** Seconds since 1970; by default the system's time. */
+  readonly now?: number | undefined;
 }
 
 export interface JointSigner extends Required<OneTimeSigner> {
@@ -40,7 +43,8 @@ export interface JointSigner extends Required<OneTimeSigner> {
  * `swarmkeep/contracts` also sees invalidated or shortened versions, and limits.
  * @param digest result of `messageDigest`
  * @throws Refusal `wrong-kind`, `malformed`, `generation-old`, `generation-unknown`, and as `verifyDrlProof`;
- *   SwarmkeepError `bad-signature`, `wrong-signer`; ShardError `map-pending`, `key-ended`, `key-used`
+ *   SwarmkeepError `expectation-missing`, `bad-time`, `bad-signature`, `wrong-signer`;
+ *   ShardError `map-pending`, `key-ended`, `key-used`
  * @example
  * ```ts
  * const { signature, digest, trust, drlProof, now, memory, checks } = joint;
@@ -52,12 +56,12 @@ export function verifyJointSignature(
   digest: Uint8Array,
   verification: JointVerification,
 ): JointSigner {
-  const { trust, now, checks, drlProof, used } = verification;
+  checkExpectedSigner(verification);
+  const { trust, now = seconds(systemClock), checks, drlProof, used } = verification;
   const signer = certifiedSigner(signature, digest, { trust, now, bls: checks.bls }, verification);
   const proof = decodeDrlProof(drlProof);
-  const grace = verifyDrlProof(proof, signer.device, { ...verification, receivedAt: undefined });
-  expectNotEnded(signer, verification);
-  recordUse(signature, signer.root, digest, used);
+  const grace = verifyDrlProof(proof, signer.device, { ...verification, now, receivedAt: undefined });
+  recordUse(signature, signer.root, used);
   return { ...signer, head: proof.head, ...(grace && { grace }) };
 }
 
@@ -69,13 +73,14 @@ export function jointEntryOf({ jointEntry }: OneTimeSignature): Uint8Array {
   });
 }
 
-/** Returns the signer that the committee certified. The caller checks that the device may still sign. */
+/** Returns the signer that the committee certified, if its key was in force at the receipt. The caller checks that the device may still sign. */
 export function certifiedSigner(
   signature: OneTimeSignature,
   digest: Uint8Array,
   { trust, now, bls }: { readonly trust: JointTrust; readonly now: number; readonly bls: SwarmSignatures },
   expected: ExpectedSigner,
 ): OneTimeSigner & JointKey {
+  const receivedAt = receiptTime(expected.receivedAt, now);
   const { entry, origin } = verifyJointEntry(jointEntryOf(signature), trust, now, bls);
   const { device, fleetId, version, generation, period, turn, from, until, oneTimeRoot: root } = entry;
   const signer = { device, fleetId, version };
@@ -91,10 +96,10 @@ export function certifiedSigner(
       },
     );
   }
-  // This form of the comparison also refuses NaN.
-  if (!(from <= now + CLOCK_SKEW_SECONDS)) {
+  if (from > receivedAt + CLOCK_SKEW_SECONDS) {
     throw new ShardError("map-pending", `${signedBy(signer)}, for a period that begins at ${when(from)}`, signer);
   }
-  const status = now < until ? "active" : now < entry.keepUntil ? "grace" : "ended";
+  if (receivedAt >= entry.keepUntil) throw keyEnded(signer, receivedAt);
+  const status = receivedAt < until ? "active" : "grace";
   return { ...signer, status, root, generation, period, turn, from, until, origin };
 }

@@ -22,6 +22,9 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { hkdf, sha256, u16, wipe } from "../../base/runtime/kdf.js";
 import { Pace } from "../../base/runtime/pace.js";
 import "../../base/runtime/sodium.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { when } from "../../base/statements/time.js";
+import { receiptTime } from "./receipt.js";
 import { ShardError } from "../core/errors.js";
 import { MAXIMUM_JOINT_ENTRY_BYTES, decodeJointEntry } from "../core/joint/entry.js";
 import { MAXIMUM_ONE_TIME_KEYS } from "../core/joint/settings.js";
@@ -282,7 +285,8 @@ export function signOnce(
  * Whether a one-time signature is valid for the message with this digest, by a key under `root`. This does not prove
  * whose root it is, nor that its device may still sign: `verifyDeviceSignature` of `swarmkeep/contracts` does.
  * @param used indexes that this verifier has seen; the index is added
- * @throws ShardError `key-used` if the index is in `used`
+ * @param receivedAt seconds since 1970; by default now. Only a signature of joint shards states when its key ends.
+ * @throws ShardError `key-used` if the index is in `used`, `key-ended`; SwarmkeepError `bad-time`
  * @example
  * ```ts
  * const digest = await messageDigest([Buffer.from("open the gate")]);
@@ -291,10 +295,31 @@ export function signOnce(
  * ```
  */
 export function verifyOnce(
-  { index, count, type, publicKey, signature, path, jointEntry }: OneTimeSignature,
+  signature: OneTimeSignature,
   root: Uint8Array,
   digest: Uint8Array,
   used?: Set<number>,
+  receivedAt?: number,
+): boolean {
+  const time = receiptTime(receivedAt, seconds(systemClock));
+  if (!isSignedOnce(signature, root, digest)) return false;
+  const end = signature.jointEntry === undefined ? Infinity : decodeJointEntry(signature.jointEntry).keepUntil;
+  if (time >= end) throw new ShardError("key-ended", `the signature's key ended at ${when(end)}`, { end });
+  if (used !== undefined) markUsed(signature, used);
+  return true;
+}
+
+/** @throws ShardError `key-used` */
+export function markUsed({ index }: OneTimeSignature, used: Set<number>): void {
+  if (used.has(index)) throw new ShardError("key-used", `one-time key ${index} was used before`, { index });
+  used.add(index);
+}
+
+/** Whether a key under `root` has signed the digest, at any time. */
+export function isSignedOnce(
+  { index, count, type, publicKey, signature, path, jointEntry }: OneTimeSignature,
+  root: Uint8Array,
+  digest: Uint8Array,
 ): boolean {
   if (path.length % 32 !== 0) return false;
   const siblings = Array.from({ length: path.length / 32 }, (_, i) => path.subarray(32 * i, 32 * i + 32));
@@ -310,13 +335,7 @@ export function verifyOnce(
     return false;
   }
   if (!equalBytes(found, root)) return false;
-  const message = messageToSign(root, index, digest, jointEntry);
-  if (!verifyWith(type, publicKey, message, signature)) return false;
-  if (used?.has(index) === true) {
-    throw new ShardError("key-used", `one-time key ${index} was used before`, { index });
-  }
-  used?.add(index);
-  return true;
+  return verifyWith(type, publicKey, messageToSign(root, index, digest, jointEntry), signature);
 }
 
 function verifyWith(type: KeyType, publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean {

@@ -1,11 +1,12 @@
 /** The signer of a one-time signature, and the checks that verifiers make both with the ledger and without it. */
 import { SwarmkeepError } from "../../base/statements/errors.js";
+import { when } from "../../base/statements/time.js";
 import { ShardError } from "../core/errors.js";
 import type { JointOrigin } from "../core/joint/verify-entry.js";
-import { type OneTimeSignature, verifyOnce } from "./one-time-keys.js";
+import { type OneTimeSignature, isSignedOnce, markUsed } from "./one-time-keys.js";
 
 export interface ExpectedSigner {
-  /** The device that has to be the signer. Without it and `fleetId`, any device of any registrar is accepted. */
+  /** The device that has to be the signer. It or `fleetId` is required, since any registrar's device can sign. */
   readonly device?: number | undefined;
   readonly fleetId?: number | undefined;
   /**
@@ -16,10 +17,10 @@ export interface ExpectedSigner {
   /** Accepts a joint key that retired group keys certified, although their thief could forge it. */
   readonly retiredKeys?: boolean | undefined;
   /**
-   * Refuses a key whose status is `ended`, even if it signed before its end. Only the ledger shows that a rotation has
-   * ended a key early.
+   * For an archived signature: the time of its receipt by your own clock, in seconds since 1970; by default `now`. The
+   * key must not have ended by then. Only the ledger shows that a rotation has ended a key early.
    */
-  readonly refuseEnded?: boolean | undefined;
+  readonly receivedAt?: number | undefined;
 }
 
 /** The fields that a signer has only with joint shards. */
@@ -39,11 +40,8 @@ export interface OneTimeSigner extends Partial<JointKey> {
   readonly device: number;
   readonly fleetId: number;
   readonly version: number;
-  /**
-   * The current status of the version, or of a joint key's period if that ends earlier. Signatures carry no timestamp,
-   * so one may have been made after the end.
-   */
-  readonly status: "active" | "grace" | "ended";
+  /** The status at the receipt: that of the version, or of a joint key's period if that ends earlier. */
+  readonly status: "active" | "grace";
   /** Root of the device's one-time keys. */
   readonly root: Uint8Array;
 }
@@ -52,6 +50,17 @@ export type Signer = Pick<OneTimeSigner, "device" | "fleetId" | "version">;
 
 export function signedBy({ device, fleetId, version }: Signer): string {
   return `the signature is by device ${device} of fleet ${fleetId} under version ${version}`;
+}
+
+/** @throws SwarmkeepError `expectation-missing` */
+export function checkExpectedSigner(expected: ExpectedSigner | undefined): void {
+  if ((expected?.device ?? expected?.fleetId) !== undefined) return;
+  throw new SwarmkeepError("no signer is expected, so a device of any registrar would pass", {
+    kind: "usage",
+    code: "expectation-missing",
+    advice:
+      "Name the signer with `swarmkeep shards verify --fleet` or `--device`, or the library's `fleetId` or `device`.",
+  });
 }
 
 export function expectSigner(
@@ -68,15 +77,13 @@ export function expectSigner(
   });
 }
 
-/** @throws ShardError `key-ended` */
-export function expectNotEnded(signer: OneTimeSigner, { refuseEnded }: ExpectedSigner): void {
-  if (refuseEnded !== true || signer.status !== "ended") return;
-  const { device, fleetId, version } = signer;
-  throw new ShardError("key-ended", `${signedBy(signer)}, with a key that has ended`, { device, fleetId, version });
+export function keyEnded({ device, fleetId, version }: Signer, receivedAt: number): ShardError {
+  const signer = { device, fleetId, version };
+  return new ShardError("key-ended", `${signedBy(signer)}, with a key that had ended by ${when(receivedAt)}`, signer);
 }
 
 export function expectSigned(signature: OneTimeSignature, root: Uint8Array, digest: Uint8Array, device: number): void {
-  if (verifyOnce(signature, root, digest)) return;
+  if (isSignedOnce(signature, root, digest)) return;
   throw new SwarmkeepError(`the signature is not valid for this message and the one-time keys of device ${device}`, {
     kind: "refused",
     code: "bad-signature",
@@ -86,11 +93,6 @@ export function expectSigned(signature: OneTimeSignature, root: Uint8Array, dige
 }
 
 /** Marks a key as used. Call it last, so that a rejected signature does not consume it. @throws ShardError `key-used` */
-export function recordUse(
-  signature: OneTimeSignature,
-  root: Uint8Array,
-  digest: Uint8Array,
-  used: ExpectedSigner["used"],
-): void {
-  if (used !== undefined) verifyOnce(signature, root, digest, typeof used === "function" ? used(root) : used);
+export function recordUse(signature: OneTimeSignature, root: Uint8Array, used: ExpectedSigner["used"]): void {
+  if (used !== undefined) markUsed(signature, typeof used === "function" ? used(root) : used);
 }

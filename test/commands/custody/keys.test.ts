@@ -95,6 +95,9 @@ describe("swarmkeep keys", () => {
     const verify = (file: string) => keys("verify", "deploy", join(folder, "release"), join(folder, file));
     expect((await verify("signature")).stdout).to.equal("valid\n");
     expectSentence(await verify("missing"), "usage", "bad-hex");
+    for (const empty of ["", "0x", "/dev/null"]) {
+      expect((await keys("verify", "deploy", join(folder, "release"), empty)).code, empty).not.to.equal(0);
+    }
     expectSentence(
       await keys("verify", "deploy", join(folder, "deploy.pub"), signature as string),
       "refused",

@@ -1,7 +1,7 @@
 /** A verifier without a device's folder gets its bundle and revocation proof from a validator. */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { sha512 } from "@noble/hashes/sha2.js";
@@ -25,7 +25,8 @@ describe("the bundle and proof for a joint signature", () => {
   const run = async (...words: string[]) =>
     swarmkeepInProcess([...words, "--root", hex(tls.mesh.rootFingerprint), "--data", await scratchFolder()]);
   const validator = () => ["--validator", tls.mesh.validator(1).endpoint];
-  const verify = (...words: string[]) => run("shards", "verify", file("log"), "--signature", file("log.sig"), ...words);
+  const verify = (...words: string[]) =>
+    run("shards", "verify", file("log"), "--signature", file("log.sig"), "--fleet=1", ...words);
   const fetchTo = (bundle: string) =>
     run("drl", "proof", "--device", "7", ...validator(), "--out", file("proof"), "--bundle-out", bundle);
 
@@ -59,35 +60,56 @@ describe("the bundle and proof for a joint signature", () => {
       .and.not.contain("in force");
   });
 
-  it("refuses an ended key without the ledger only with --refuse-ended", async () => {
-    const ended = ["--signature", file("ended.sig"), ...validator()];
-    expect(await verify(...ended)).to.include({ code: 0 });
-    expectSentence(await verify(...ended, "--refuse-ended"), "refused", "key-ended");
-    expect(await verify(...validator(), "--refuse-ended")).to.include({ code: 0 });
-    expectSentence(await verify("--refuse-ended"), "usage", "option-conflict");
+  it("`shards verify` refuses an ended key without the ledger, unless it was received in time", async () => {
+    const now = Math.floor(Date.now() / 1000);
+    for (const way of [
+      [...validator(), "--fleet=1", "--root", hex(tls.mesh.rootFingerprint)],
+      ["--one-time-root", oneTimeRoot],
+    ]) {
+      const ended = async (...words: string[]) =>
+        swarmkeepInProcess([
+          "shards",
+          "verify",
+          file("log"),
+          "--signature",
+          file("ended.sig"),
+          "--data",
+          await scratchFolder(),
+          "--used",
+          file("used"),
+          ...way,
+          ...words,
+        ]);
+      await rm(file("used"), { force: true });
+      expectSentence(await ended(), "refused", "key-ended");
+      expectSentence(await ended(`--received-at=${now}`), "refused", "key-ended");
+      for (const time of ["", "yesterday", `${now + 86_400}`])
+        expectSentence(await ended(`--received-at=${time}`), "usage", "bad-time");
+      expect(existsSync(file("used"))).to.equal(false);
+      expect(await ended(`--received-at=${now - 3_600}`)).to.include({ code: 0 });
+    }
   });
 
-  it("opens forged data only with the option that the error names, whichever generation it claims", async () => {
+  it("`shards verify` accepts no signature without an expected fleet or device", async () => {
+    expectSentence(
+      await run("shards", "verify", file("log"), "--signature", file("log.sig"), ...validator()),
+      "usage",
+      "expectation-missing",
+    );
+  });
+
+  it("opens forged data only without a bundle, whichever generation it claims", async () => {
     await writeFile(file("owner.key"), ownerKey.export({ format: "pem", type: "pkcs8" }), { mode: 0o600 });
-    const open = (...words: string[]) =>
-      run(
-        "shards",
-        "open",
-        file("forged"),
-        "--key",
-        file("owner.key"),
-        "--out",
-        file("opened"),
-        ...validator(),
-        ...words,
-      );
+    const open = () =>
+      run("shards", "open", file("forged"), "--key", file("owner.key"), "--out", file("opened"), ...validator());
     for (const generation of [1, 2]) {
       await writeFile(file("forged"), await sealedJointly({ isCertified: false, claims: { generation } }));
       const refused = await open();
       expectSentence(refused, "refused", "origin-forged");
-      expect([refused.stderr.includes("--accept-forged"), existsSync(file("opened"))]).to.deep.equal([true, false]);
+      expect(existsSync(file("opened"))).to.equal(false);
     }
-    expect((await open("--accept-forged")).stdout).to.contain("origin unproven");
+    const bare = ["shards", "open", file("forged"), "--key", file("owner.key"), "--out", file("opened")];
+    expect((await swarmkeepInProcess(bare)).stdout).to.contain("origin unproven");
   });
 
   it("uses a context's mesh only if no other way to verify is typed", async () => {
@@ -107,8 +129,8 @@ describe("the bundle and proof for a joint signature", () => {
     ]) {
       expect(await inContext(...words), words.join(" ")).to.include({ stderr: "", code: 0 });
     }
-    expect((await inContext()).stderr).to.contain("context-mesh");
-    expect((await inContext("--mesh", file("typed-mesh"))).stderr).to.contain("typed-mesh");
+    expect((await inContext("--fleet=1")).stderr).to.contain("context-mesh");
+    expect((await inContext("--fleet=1", "--mesh", file("typed-mesh"))).stderr).to.contain("typed-mesh");
     expectSentence(await inContext("--mesh", file("typed-mesh"), ...offline), "usage", "option-conflict");
   });
 

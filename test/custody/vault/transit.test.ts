@@ -141,6 +141,24 @@ describe("the transit API", () => {
     expect(await dataOf(post("verify/deploy/sha2-256", other))).to.deep.equal({ valid: false });
   });
 
+  it("the transit API calls nothing valid if the input, the signature or the code is left out", async () => {
+    const { signature } = await dataOf(post("sign/deploy", { input: PLAINTEXT }));
+    const { hmac } = await dataOf(post("hmac/orders", { input: PLAINTEXT }));
+    for (const [key, name, value] of [
+      ["deploy", "signature", signature],
+      ["orders", "hmac", hmac],
+    ] as const) {
+      const items = [
+        {},
+        { [name]: value },
+        ...[undefined, null, "", "vault:v1:"].map((empty) => ({ input: PLAINTEXT, [name]: empty })),
+      ];
+      for (const body of [...items, { batch_input: [] }, ...items.map((item) => ({ batch_input: [item] }))]) {
+        expect(JSON.stringify(await post(`verify/${key}`, body)), JSON.stringify(body)).not.to.contain('"valid":true');
+      }
+    }
+  });
+
   it("processes batches in order, and reports the error of each item", async () => {
     const items = Array.from({ length: 10 }, (_, i) => ({ plaintext: base64(`item ${i}`), reference: `${i}` }));
     const { batch_results: encrypted } = await dataOf(post("encrypt/orders", { batch_input: items }));

@@ -50,6 +50,7 @@ export interface JointCase extends BundleCase {
   readonly graceSeconds: number;
   readonly device: number;
   readonly fleetId: number;
+  readonly receivedAt: number | null;
   readonly retiredKeys: boolean;
   readonly used: readonly number[];
   readonly message: Uint8Array;

@@ -12,6 +12,7 @@ export function jointValues(one = JOINT_SIGNATURES[0] as JointCase) {
   const checks = { bls: blstBls, device: nativeSignatures };
   return {
     ...one,
+    receivedAt: one.receivedAt ?? undefined,
     signature: decodeOneTimeSignature(one.signature),
     digest: sha512(one.message),
     trust: verifyBundle(one.bundle, one, checks),

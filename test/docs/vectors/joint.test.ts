@@ -23,16 +23,53 @@ describe("the vectors of joint shards, in the library", () => {
   it("reaches the published result for each joint signature", () =>
     expectResults(JOINT_SIGNATURES, (one) => (verify(jointValues(one)), "accepted")));
 
-  it("reports whether a joint key is in its period, kept for an outage, or ended", () => {
+  /** Runs `work` while the system's clock shows `time`. */
+  function at<T>(time: number, work: () => T): T {
+    const clock = mock.method(Date, "now", () => 1000 * time);
+    try {
+      return work();
+    } finally {
+      clock.mock.restore();
+    }
+  }
+  const ENDS = VALID.now + 1_200;
+
+  it("reports whether a joint key is in its period, or kept for an outage", () => {
     const statusAfter = (seconds: number) => verify(jointValues({ ...VALID, now: VALID.now + seconds })).status;
-    expect([599, 600, 1_199, 1_200].map(statusAfter)).to.deep.equal(["active", "grace", "grace", "ended"]);
+    expect([599, 600, 1_199].map(statusAfter)).to.deep.equal(["active", "grace", "grace"]);
+  });
+
+  it("an offline verifier accepts no joint signature for want of a signer, a time or a source", () => {
+    const values = jointValues();
+    const codeWith = (changes: object, time = VALID.now) =>
+      at(time, () => codeOfCall(() => verify({ ...values, used: new Set(), ...changes })));
+    expect([VALID.now, ENDS].map((time) => codeWith({ now: undefined }, time))).to.deep.equal(["done", "key-ended"]);
+    expect(codeWith({ device: undefined, fleetId: undefined })).to.equal("expectation-missing");
+    for (const bad of [Number.NaN, "", []]) {
+      for (const name of ["now", "receivedAt"]) expect(codeWith({ [name]: bad }), name).to.equal("bad-time");
+      for (const name of ["device", "fleetId"]) expect(codeWith({ [name]: bad }), name).to.equal("wrong-signer");
+    }
+    expect(codeWith({ receivedAt: VALID.now + 61 })).to.equal("bad-time");
+    for (const name of ["trust", "drlProof", "checks", "digest"])
+      expect(codeWith({ [name]: undefined }), name).not.to.equal("done");
+    for (const used of [() => undefined, () => expect.fail("the store is down")])
+      expect(codeWith({ used })).not.to.equal("done");
   });
 
   it("refuses a joint signature without its entry under its own root", () => {
     const values = jointValues();
     const { jointEntry: _, ...bare } = values.signature;
     const { root } = verify(values);
-    expect([values.signature, bare].map((one) => verifyOnce(one, root, values.digest))).to.deep.equal([true, false]);
+    const results = at(VALID.now, () => [values.signature, bare].map((one) => verifyOnce(one, root, values.digest)));
+    expect(results).to.deep.equal([true, false]);
+  });
+
+  it("a verifier with only the one-time root refuses a joint key that states its end", () => {
+    const values = jointValues();
+    const { root } = verify(values);
+    const codeAt = (receivedAt?: number) =>
+      at(ENDS, () => codeOfCall(() => verifyOnce(values.signature, root, values.digest, undefined, receivedAt)));
+    expect([undefined, ENDS - 1, Number.NaN].map(codeAt)).to.deep.equal(["key-ended", "done", "bad-time"]);
   });
 
   it("consumes no key of a refused joint signature", () => {
@@ -49,7 +86,7 @@ describe("the vectors of joint shards, in the library", () => {
         ),
       ),
     );
-    const one = { ...example, ...example.oneTime, ...trusted, proof: list.bls.proof } as JointCase;
+    const one = { ...example, ...example.oneTime, ...trusted, proof: list.bls.proof, device: list.index } as JointCase;
     expect(verify(jointValues(one))).to.include({ device: list.index, turn: 1, status: "active", origin: "proven" });
   });
 });
@@ -69,7 +106,11 @@ describe("the vectors of joint shards, in `shards verify`", () => {
     return swarmkeepInProcess(["shards", "verify", ...signed, ...words]).finally(() => clock.mock.restore());
   }
   const trust = () => ["--bundle", file("bundle"), "--root", bytesToHex(VALID.rootFingerprint)];
-  const offline = (one: JointCase, ...words: string[]) => run(one, ...trust(), "--proof", file("proof"), ...words);
+  const offline = (one: JointCase, ...words: string[]) => {
+    const fleet = words.includes("--fleet") ? [] : ["--fleet=1"];
+    const receipt = one.receivedAt === null ? [] : [`--received-at=${one.receivedAt}`];
+    return run(one, ...trust(), "--proof", file("proof"), ...fleet, ...receipt, ...words);
+  };
 
   it("verifies a joint signature offline once, and says what that does not prove", async () => {
     const used = ["--used", file("used.json")];
@@ -100,7 +141,7 @@ describe("the vectors of joint shards, in `shards verify`", () => {
   });
 
   it("refuses a missing proof, the registrar's form, and options that it cannot honour offline", async () => {
-    expect((await run(VALID, ...trust())).stderr).to.contain("drl proof --device 260");
+    expect((await run(VALID, ...trust(), "--fleet=1")).stderr).to.contain("drl proof --device 260");
     expectSentence(await offline(named("the entry in the registrar's form")), "refused", "wrong-kind");
     const root = ["--one-time-root", bytesToHex(verify(jointValues()).root)];
     expect((await run(VALID, ...root)).stdout).to.match(/^good.*\nnot proven +whose root/);

@@ -18,6 +18,7 @@ import { deployLog, enforce, logDeadlines } from "../../contracts/attestation-lo
 import { type Mesh, SCOPES, connection, word } from "../../contracts/mesh.js";
 import { move, prepare, register, revoke } from "../../contracts/move-fixture.js";
 import { BATCH, HOLDERS, POLICY, mapOf, withFleet } from "../../contracts/shard-map-fixture.js";
+import { codeOf } from "../../errors.js";
 import { expectFailure } from "../../device/device-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
@@ -44,7 +45,7 @@ describe("a one-time signature against the mesh", () => {
   const verify = async (signature: OneTimeSignature, options: SignerOptions = {}, digest = DIGEST) => {
     const on = { anchor: await mesh.anchor.getAddress(), provider: connection.ethers.provider };
     const decoded = decodeOneTimeSignature(encodeOneTimeSignature(signature));
-    return verifyDeviceSignature(decoded, digest, on, { now: await time.latest(), ...options });
+    return verifyDeviceSignature(decoded, digest, on, { now: await time.latest(), device: DEVICE, ...options });
   };
 
   it("names its device, fleet and version, and the state of that version", async () => {
@@ -53,8 +54,11 @@ describe("a one-time signature against the mesh", () => {
     const second = await postSigningDevice(mesh, { version: 2 });
     expect(await verify(second, { device: DEVICE, fleetId: 1 })).to.include({ version: 2, status: "active" });
     expect(await verify(first)).to.include({ status: "grace" });
+    const receivedAt = await time.latest();
     await time.increase(600);
-    expect(await verify(first)).to.include({ status: "ended" });
+    await expectFailure(verify(first), "key-ended");
+    expect(await verify(first, { receivedAt })).to.include({ status: "grace" });
+    await expectFailure(verify(first, { receivedAt: 1 }), "map-pending");
     expect(await verify(await postSigningDevice(mesh, { version: 1, isOwn: true }))).to.include({ status: "active" });
   });
 
@@ -69,6 +73,37 @@ describe("a one-time signature against the mesh", () => {
     await expectFailure(verify(bare), "no-entry");
     await expectFailure(verify({ ...first, entry: Uint8Array.of(0) }), "malformed");
   });
+
+  it("a verifier with the ledger accepts no signature for want of a signer, a time or an answer", async () => {
+    await expectFailure(verify(first, { device: undefined }), "expectation-missing");
+    await expectFailure(verify(first, { device: Number.NaN }), "wrong-signer");
+    for (const name of ["now", "receivedAt"]) await expectFailure(verify(first, { [name]: Number.NaN }), "bad-time");
+    const anchor = await mesh.anchor.getAddress();
+    const { attempt, calls } = countingCalls(anchor);
+    expect(await attempt(-1)).to.equal("done");
+    // `isRevoked` and `statusAt` are the last two.
+    for (const failing of [calls() - 1, calls() - 2, calls() - 3])
+      expect(await attempt(failing), `call ${failing}`).to.equal("down");
+  });
+
+  /** Verifies `first` through a provider whose call with the given number fails. */
+  function countingCalls(anchor: string) {
+    const { provider } = connection.ethers;
+    let [count, whole] = [0, 0];
+    const attempt = async (failing: number): Promise<string> => {
+      count = 0;
+      const call: typeof provider.call = (request) =>
+        count++ === failing
+          ? Promise.reject(Object.assign(new Error("down"), { code: "down" }))
+          : provider.call(request);
+      const code = await codeOf(
+        verifyDeviceSignature(first, DIGEST, { anchor, provider: { provider, call } }, { fleetId: 1 }),
+      );
+      whole = Math.max(whole, count);
+      return code;
+    };
+    return { attempt, calls: () => whole };
+  }
 
   it("is refused if its keys are only in the map of another fleet", async () => {
     await mesh.fleets.connect(mesh.registrar).registerFleet(1, SCOPES, POLICY, word(2), 512, 1);
@@ -94,7 +129,7 @@ describe("a one-time signature against the mesh", () => {
     await enforce(mesh, log, failed);
     const [anchor, attestationLog] = [await mesh.anchor.getAddress(), await log.getAddress()];
     const on = { anchor, attestationLog, provider: connection.ethers.provider };
-    await expectFailure(verifyDeviceSignature(first, DIGEST, on), "on-hold");
+    await expectFailure(verifyDeviceSignature(first, DIGEST, on, { fleetId: 1 }), "on-hold");
   });
 
   it("is refused under the versions from which its device is excluded, also after a later limit", async () => {
@@ -129,24 +164,30 @@ describe("a one-time signature against the mesh", () => {
   it("keeps its verdict after a move, also under versions that were not copied", async () => {
     await shards().limitDevice(BATCH, DEVICE, await time.latest());
     const later = [];
-    for (const version of [2, 3, 4, 5]) later.push(await postSigningDevice(mesh, { version }));
+    const posted = [];
+    for (const version of [2, 3, 4, 5]) {
+      later.push(await postSigningDevice(mesh, { version }));
+      posted.push(await time.latest());
+    }
     const [invalidated, left, , copied] = later as [OneTimeSignature, OneTimeSignature, unknown, OneTimeSignature];
     await shards().invalidate(1, 0, 2);
     for (let i = 0; i < 6; i++) await register(mesh, i);
     await move(mesh);
     await expectFailure(verify(first), "map-limited");
     await expectFailure(verify(invalidated), "map-invalid");
-    expect(await verify(left)).to.include({ version: 3, status: "ended" });
+    await expectFailure(verify(left), "key-ended");
+    expect(await verify(left, { receivedAt: posted[1] })).to.include({ version: 3 });
+    expect(await verify(left, { receivedAt: posted[3] })).to.include({ version: 3, status: "grace" });
     expect(await verify(copied)).to.include({ version: 5, status: "active" });
   });
 
   it("ignores what a registrar sends to the former contracts after a move", async () => {
-    const later = [];
+    const [later, receivedAt] = [[] as OneTimeSignature[], await time.latest()];
     for (const version of [2, 3]) later.push(await postSigningDevice(mesh, { version }));
     for (let i = 0; i < 6; i++) await register(mesh, i);
     await move(mesh);
     for (const version of [1, 3]) await shards().invalidate(1, 0, version);
-    expect(await verify(first)).to.include({ version: 1, status: "ended" });
+    expect(await verify(first, { receivedAt })).to.include({ version: 1 });
     expect(await verify(later[1] as OneTimeSignature)).to.include({ version: 3, status: "active" });
     await expectFailure(verify(await postSigningDevice(mesh, { version: 4 })), "map-mismatch");
   });
@@ -155,6 +196,7 @@ describe("a one-time signature against the mesh", () => {
     for (let i = 0; i < 6; i++) await register(mesh, i);
     const next = await prepare(mesh);
     const cutOff = await postSigningDevice(mesh, { version: 2 });
+    const receivedAt = await time.latest();
     const invalidated = await postSigningDevice(mesh, { version: 3 });
     await shards().invalidate(1, 0, 3);
     await next.groupKeys.takeOver();
@@ -162,7 +204,8 @@ describe("a one-time signature against the mesh", () => {
     const terms = mapOf({ version: 2, validFrom, validUntil: validFrom + 86_400 });
     await next.shards.connect(next.registrar).rotate(1, terms, HOLDERS);
     await shards().invalidate(1, 0, 2);
-    expect(await verify(cutOff)).to.include({ version: 2, status: "ended" });
+    await expectFailure(verify(cutOff), "key-ended");
+    expect(await verify(cutOff, { receivedAt })).to.include({ version: 2 });
     await expectFailure(verify(invalidated), "map-invalid");
   });
 
@@ -180,9 +223,8 @@ describe("a one-time signature against the mesh", () => {
     try {
       const good = JSON.parse((await run(...onMesh, "--fleet", "1", "--json")).stdout) as { root: string };
       expect(good).to.include({ verified: true, isSignerChecked: true, device: DEVICE, fleetId: 1, version: 1 });
-      expect((await run(...onMesh)).stdout).to.match(/\nnot proven .*without --device or --fleet/);
       await revoke(mesh, [0], BIT);
-      expectSentence(await run(...onMesh), "refused", "revoked");
+      expectSentence(await run(...onMesh, "--fleet", "1"), "refused", "revoked");
       expect((await run("--root", good.root)).stdout).to.match(/^good.*\nnot proven .*revoked/);
       expectSentence(await run("--root", good.root, "--device", "7"), "usage", "option-conflict");
     } finally {

@@ -54,23 +54,25 @@ describe("a joint signature against the mesh", () => {
   const shards = () => mesh.shards.connect(mesh.registrar);
   const verify = async (signature: OneTimeSignature, options: SignerOptions = {}) => {
     const on = { anchor: await mesh.anchor.getAddress(), provider: connection.ethers.provider };
-    return verifyDeviceSignature(signature, DIGEST, on, { now: await time.latest(), ...options });
+    return verifyDeviceSignature(signature, DIGEST, on, { now: await time.latest(), device: 7, ...options });
   };
 
   it("names a joint signer, whose key ends with its period or its version", async () => {
     expect(await verify(first)).to.include({ device: 7, fleetId: 1, period: 3, status: "active", origin: "proven" });
     expect(await verify(first, { now: (await time.latest()) + 3_000 })).to.include({ status: "grace" });
     await post(mesh, 2);
-    expect(await verify(first, { now: (await time.latest()) + 600 })).to.include({ status: "ended" });
+    await expectFailure(verify(first, { now: (await time.latest()) + 600 }), "key-ended");
   });
 
-  it("refuses on request a key whose period or version has ended, and does not count it as used", async () => {
+  it("refuses a key whose period or version had ended at the receipt, and does not count it as used", async () => {
     const [now, used] = [await time.latest(), new Set<number>()];
-    await expectFailure(verify(first, { refuseEnded: true, used, now: now + 4_000 }), "key-ended");
-    expect(await verify(first, { refuseEnded: true, now: now + 3_000 })).to.include({ status: "grace" });
-    await shards().shorten(1, 0, 1, now, 0);
-    await expectFailure(verify(first, { refuseEnded: true, used }), "key-ended");
-    expect(await verify(first, { used })).to.include({ status: "ended" });
+    await expectFailure(verify(first, { used, now: now + 4_000 }), "key-ended");
+    expect(await verify(first, { now: now + 3_000 })).to.include({ status: "grace" });
+    await time.increase(100);
+    await shards().shorten(1, 0, 1, now + 100, 0);
+    await expectFailure(verify(first, { used }), "key-ended");
+    await expectFailure(verify(first, { used, receivedAt: now + 100 }), "key-ended");
+    expect(await verify(first, { used, receivedAt: now + 99, now: now + 4_000 })).to.include({ status: "active" });
   });
 
   it("records used joint keys for each root", async () => {

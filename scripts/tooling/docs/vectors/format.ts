@@ -4,7 +4,14 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import type { RefusalCode } from "../../../../src/base/encoding/refusal.js";
 
 type Result =
-  RefusalCode | "accepted" | "wrong-signer" | "key-used" | "map-pending" | "bad-join-token" | "join-token-cut";
+  | RefusalCode
+  | "accepted"
+  | "wrong-signer"
+  | "key-used"
+  | "key-ended"
+  | "map-pending"
+  | "bad-join-token"
+  | "join-token-cut";
 type Value = string | number | boolean | null | Uint8Array | readonly Value[] | Fields;
 export interface Fields {
   readonly [field: string]: Value;

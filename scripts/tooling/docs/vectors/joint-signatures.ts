@@ -95,7 +95,7 @@ const of = (all: readonly CborValue[]): Fields => ({ signature: encodeCbor(all) 
 const under = (claims: Claims, signing?: Signing): Fields => of(items(entry(claims, signing)));
 const withItem = (position: number, value: CborValue): Fields => of(items().with(position, value));
 
-const REKEYED = { bundle: BUNDLE_2, proof: LATE_PROOF, now: HANDOVER_ENDS };
+const REKEYED = { bundle: BUNDLE_2, proof: LATE_PROOF, now: HANDOVER_ENDS, receivedAt: NOW };
 const RETIRED = { ...REKEYED, retiredKeys: true };
 const IN_THIRD = { proof: part("joint-proof-3", proof({ signer: THIRD.ed25519, issued: NOW - 1 })), retiredKeys: true };
 
@@ -105,6 +105,7 @@ export const jointSignatures: Section = {
     needs: ["bls"],
     bundle: BUNDLE_1,
     now: NOW,
+    receivedAt: null,
     proof: PROOF,
     graceSeconds: 0,
     device: INDEX,
@@ -153,14 +154,21 @@ export const jointSignatures: Section = {
 
     expecting("accepted", "a period that begins within the clock skew", under({ from: NOW + CLOCK_SKEW_SECONDS })),
     expecting("map-pending", "a period that begins later", under({ from: NOW + CLOCK_SKEW_SECONDS + 1 })),
-    expecting("accepted", "a key that has ended", { now: CLAIMS.keepUntil }),
+    expecting("accepted", "a key in its last second", { now: CLAIMS.keepUntil - 1 }),
+    expecting("key-ended", "a key that has ended", { now: CLAIMS.keepUntil }),
+    expecting("accepted", "received before its key ended", { now: CLAIMS.keepUntil, receivedAt: CLAIMS.keepUntil - 1 }),
+    expecting("map-pending", "received before its period", { receivedAt: CLAIMS.from - CLOCK_SKEW_SECONDS - 1 }),
 
     expecting("revoked", "a revoked device", { proof: proof({ revoked: [INDEX], issued: NOW }) }),
     expecting("not-listed", "the proof of another word", { proof: proof({ revoked: [INDEX], index: 0 }) }),
     expecting("bad-signature", "a head signed by a stranger", { proof: proof({ signer: stranger(1).ed25519 }) }),
     expecting("head-future", "a head from the future", { proof: proof({ issued: NOW + DAY }) }),
-    expecting("head-stale", "an expired head", { now: ISSUED + HEAD_LIFETIME }),
-    expecting("accepted", "an expired head within the grace", { now: ISSUED + HEAD_LIFETIME, graceSeconds: 1 }),
+    expecting("head-stale", "an expired head", { now: ISSUED + HEAD_LIFETIME, receivedAt: NOW }),
+    expecting("accepted", "an expired head within the grace", {
+      now: ISSUED + HEAD_LIFETIME,
+      receivedAt: NOW,
+      graceSeconds: 1,
+    }),
 
     expecting("generation-unknown", "keys that the bundle lacks", under({ generation: 2 }, { signer: SECOND.bls })),
     expecting("accepted", "the new keys after a re-key", {

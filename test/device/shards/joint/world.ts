@@ -7,7 +7,7 @@ import type { SealingShards } from "../../../../src/device/sealing.js";
 import { openDeviceStore } from "../../../../src/device/store.js";
 import type { UseOptions } from "../../../../src/shards/client/key-user.js";
 import { inMemory } from "../../../../src/shards/keys/deterministic-aead.js";
-import { verifyOnce } from "../../../../src/shards/keys/one-time-keys.js";
+import { isSignedOnce } from "../../../../src/shards/keys/one-time-keys.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { meshId } from "../../../ca/core/fixtures.js";
 import { withoutDiskSynchronisation } from "../../../savings.js";
@@ -89,7 +89,7 @@ export class JointWorld {
   /** Returns "period/turn/index" of a valid signature. */
   async sign(options?: UseOptions, shards = this.shards): Promise<string> {
     const { signature, root, period, turn } = await shards.signOnce(DIGEST, options);
-    return verifyOnce(signature, root, DIGEST) ? `${period}/${turn}/${signature.index}` : "invalid";
+    return isSignedOnce(signature, root, DIGEST) ? `${period}/${turn}/${signature.index}` : "invalid";
   }
 
   async seal(text: string, options?: UseOptions, shards = this.shards): Promise<Buffer> {
