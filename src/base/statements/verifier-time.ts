@@ -1,5 +1,7 @@
 /** The time at which a verifier judges. Each function that verifies reads its argument `now` through this file. */
+import { CLOCK_SKEW_SECONDS } from "./cose.js";
 import { SwarmkeepError } from "./errors.js";
+import { when } from "./time.js";
 
 /**
  * Seconds since 1970, or `"unknown"` on a device without a clock. Such a device sees only expiries before the latest
@@ -30,5 +32,20 @@ export function clockTime(now: number | undefined): number {
     code: "bad-time",
     advice:
       'Leave `now` out for the system\'s time, or give seconds. Only the checks of presentations, revocation proofs, bundles and shard maps take "unknown".',
+  });
+}
+
+/**
+ * Returns the time at which a signature arrived, by default `now`. Its signer's key is judged at that time.
+ * @throws SwarmkeepError `bad-time`
+ */
+export function receiptTime(receivedAt: number | undefined, now: number): number {
+  const time = receivedAt === undefined ? now : receivedAt;
+  if (Number.isFinite(time) && time <= now + CLOCK_SKEW_SECONDS) return time;
+  throw new SwarmkeepError(`a signature cannot be received at ${when(time)} and verified at ${when(now)}`, {
+    kind: "usage",
+    code: "bad-time",
+    advice: "Give the time of receipt and the current time, in this order; numbers are seconds since 1970.",
+    details: { receivedAt, now },
   });
 }

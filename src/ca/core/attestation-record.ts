@@ -6,6 +6,7 @@
 import { CLAIM, CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP } from "../../base/statements/cose.js";
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
+import { clockTime } from "../../base/statements/verifier-time.js";
 import type { CertificateTrust } from "./certificate.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../base/encoding/cose.js";
@@ -167,7 +168,7 @@ export function decodeAttestationRecord(
  * Verifies offline that the expected device has passed the expected policy, and that the record is valid now. It does
  * not show whether the device is revoked.
  * @param now seconds since 1970; undefined for the system's time
- * @throws SwarmkeepError `expectation-missing`, `other-device`, `other-policy`, `not-attested`; Refusal `malformed`,
+ * @throws SwarmkeepError `expectation-missing`, `bad-time`, `other-device`, `other-policy`, `not-attested`; Refusal `malformed`,
  * `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or `expired`
  * @example
  * ```ts
@@ -186,7 +187,7 @@ export function verifyAttestationRecord(
   bls: SwarmSignatures,
 ): AttestationRecord {
   checkExpectation(expected);
-  const record = authenticRecord(encoded, trust, now ?? Math.floor(Date.now() / 1000), bls);
+  const record = authenticRecord(encoded, trust, clockTime(now), bls);
   expectAttested(record, expected);
   expectPassed(record);
   return record;

@@ -3,10 +3,10 @@ import type { KeyObject } from "node:crypto";
 
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
-import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { encapsulatedKey, hpkeOpen, hpkeOpenAgreed } from "../../base/runtime/hpke.js";
 import { wipe } from "../../base/runtime/kdf.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
+import { clockTime } from "../../base/statements/verifier-time.js";
 import { ShardError } from "../../shards/core/errors.js";
 import type { JointEntry } from "../../shards/core/joint/entry.js";
 import { type JointOrigin, type JointTrust, verifyJointEntry } from "../../shards/core/joint/verify-entry.js";
@@ -79,7 +79,7 @@ export type OwnerOpenedData = Pick<OpenedData, "pieces"> & (ProvenOrigin | Claim
  * `fleetId` or `device`, it fails unless `mesh` proves that origin.
  * @param key the owner's X25519 private key
  * @throws ShardError `not-sealed`, `other-key`, `other-origin`, `origin-unproven`, `origin-forged`; SwarmkeepError
- *   `expectation-missing`
+ *   `expectation-missing`, `bad-time`
  * @example
  * ```ts
  * const mesh = { trust, bls: checks.bls };
@@ -136,7 +136,7 @@ function doubtOf(
 ): Omit<ClaimedOrigin, "claimed"> | undefined {
   if (!mesh || !("trust" in mesh)) return { origin: "unproven", reason: mesh?.reason ?? "no trust bundle was given" };
   try {
-    const { origin } = verifyJointEntry(signed, mesh.trust, mesh.now ?? seconds(systemClock), mesh.bls);
+    const { origin } = verifyJointEntry(signed, mesh.trust, clockTime(mesh.now), mesh.bls);
     if (mesh.reason !== undefined) return { origin: "unproven", reason: mesh.reason };
     if (origin === "proven") return undefined;
     return { origin, reason: `the key was certified by the retired group keys of generation ${generation}` };

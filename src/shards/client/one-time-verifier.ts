@@ -22,10 +22,10 @@ import {
   recordUse,
   signedBy,
 } from "../keys/one-time-signer.js";
-import { receiptTime } from "../keys/receipt.js";
 import { ledgerJointTrust } from "./ledger-joint-trust.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { scopeContains, scopesOverlap } from "../../base/statements/scope.js";
+import { clockTime, receiptTime } from "../../base/statements/verifier-time.js";
 import { type MeshContracts, contractsAt } from "../../ledger/contracts.js";
 import { placesOf, type Places } from "../../ledger/places.js";
 import { ShardMapState, type MapFields, type MapVersion } from "../ledger/shard-map-state.js";
@@ -118,7 +118,7 @@ export async function verifyDeviceSignature(
     throw new ShardError("map-pending", `${signedBy(signer)}, which has not begun`, signer);
   await expectNotBarred(fleet, mesh, signer);
   expectNotLimited(fleet, map, signer, options.scope, now);
-  const status = await statusAt(fleet, map, receivedAt);
+  const status = await statusAt(fleet, map, Math.floor(receivedAt));
   if (status === undefined) throw keyEnded(signer, receivedAt);
   recordUse(signature, found.root, options.used);
   return status === "active" ? found : { ...found, status };
@@ -178,9 +178,9 @@ async function identifyByCommittee(
 }
 
 async function timeOf(mesh: VerifierMesh, { now }: SignerOptions): Promise<number> {
-  if (now !== undefined) return now;
+  if (now !== undefined) return clockTime(now);
   const newest = await mesh.provider.provider?.getBlock("latest");
-  return Math.max(Math.floor(Date.now() / 1000), newest?.timestamp ?? 0);
+  return Math.max(clockTime(undefined), newest?.timestamp ?? 0);
 }
 
 /**

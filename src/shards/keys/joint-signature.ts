@@ -1,9 +1,9 @@
 /** Verifies a one-time signature of joint shards without the ledger (docs/protocol/joint-shards.md). */
 import { Refusal } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
-import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
+import { clockTime, receiptTime } from "../../base/statements/verifier-time.js";
 import { type DrlHead, type HeadTrust, type ProofVerifier, decodeDrlProof, verifyDrlProof } from "../../ca/core/drl.js";
 import type { GraceUsed } from "../../ca/core/grace.js";
 import { ShardError } from "../core/errors.js";
@@ -20,7 +20,6 @@ import {
   recordUse,
   signedBy,
 } from "./one-time-signer.js";
-import { receiptTime } from "./receipt.js";
 
 export interface JointVerification extends ExpectedSigner, Omit<ProofVerifier, "receivedAt" | "now"> {
   /** A verified bundle, from `nextBundle` of `swarmkeep/verify`. */
@@ -57,7 +56,8 @@ export function verifyJointSignature(
   verification: JointVerification,
 ): JointSigner {
   checkExpectedSigner(verification);
-  const { trust, now = seconds(systemClock), checks, drlProof, used } = verification;
+  const { trust, checks, drlProof, used } = verification;
+  const now = clockTime(verification.now);
   const signer = certifiedSigner(signature, digest, { trust, now, bls: checks.bls }, verification);
   const proof = decodeDrlProof(drlProof);
   const grace = verifyDrlProof(proof, signer.device, { ...verification, now, receivedAt: undefined });

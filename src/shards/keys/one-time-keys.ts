@@ -22,9 +22,8 @@ import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { hkdf, sha256, u16, wipe } from "../../base/runtime/kdf.js";
 import { Pace } from "../../base/runtime/pace.js";
 import "../../base/runtime/sodium.js";
-import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { when } from "../../base/statements/time.js";
-import { receiptTime } from "./receipt.js";
+import { clockTime, receiptTime } from "../../base/statements/verifier-time.js";
 import { ShardError } from "../core/errors.js";
 import { MAXIMUM_JOINT_ENTRY_BYTES, decodeJointEntry } from "../core/joint/entry.js";
 import { MAXIMUM_ONE_TIME_KEYS } from "../core/joint/settings.js";
@@ -301,7 +300,7 @@ export function verifyOnce(
   used?: Set<number>,
   receivedAt?: number,
 ): boolean {
-  const time = receiptTime(receivedAt, seconds(systemClock));
+  const time = receiptTime(receivedAt, clockTime(undefined));
   if (!isSignedOnce(signature, root, digest)) return false;
   const end = signature.jointEntry === undefined ? Infinity : decodeJointEntry(signature.jointEntry).keepUntil;
   if (time >= end) throw new ShardError("key-ended", `the signature's key ended at ${when(end)}`, { end });

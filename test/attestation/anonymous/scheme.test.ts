@@ -123,7 +123,7 @@ describe("anonymous credentials", () => {
       verify(presentation, {}, expires + CLOCK_SKEW_SECONDS - 1);
       expect(codeOfCall(() => verify(presentation, {}, expires + CLOCK_SKEW_SECONDS))).to.equal("expired");
       expect(codeOfCall(() => verify(presentation, {}, notBefore - CLOCK_SKEW_SECONDS - 1))).to.equal("not-yet-valid");
-      expect(codeOfCall(() => verify(presentation, {}, Number.NaN))).to.equal("not-yet-valid");
+      expect(codeOfCall(() => verify(presentation, {}, Number.NaN))).to.equal("bad-time");
       const clock = mock.method(Date, "now", () => 1000 * (expires + CLOCK_SKEW_SECONDS));
       const unset = codeOfCall(() => verifyAnonymousPresentation(presentation, expected, trust, undefined, blstBls));
       clock.mock.restore();

@@ -58,7 +58,7 @@ describe("an attestation record", () => {
     expect(codeOf(recordOf({ generation: 2 }))).to.equal("generation-unknown");
     expect(codeOf(record, NOW + 3_600)).to.equal("expired");
     expect(codeOf(record, NOW - 61)).to.equal("not-yet-valid");
-    expect(codeOf(record, Number.NaN)).to.equal("not-yet-valid");
+    expect(codeOf(record, Number.NaN)).to.equal("bad-time");
   });
 
   it("a verifier refuses a failed record, and one of another device, key or policy", () => {

@@ -16,6 +16,7 @@ import {
   verifyCredentialProof,
 } from "./credential.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
+import { clockTime } from "../../../base/statements/verifier-time.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import type { CertificateTrust } from "../../../ca/core/certificate.js";
 import { MAXIMUM_PERIOD_LENGTH, decodePeriod, timesOf, verifyPeriod } from "./credential-period.js";
@@ -144,7 +145,7 @@ export function claimIn({ period, policy }: Pick<HeldCredential, "period" | "pol
  * @param expected the session, and SHA-256 of the appraisal policy
  * @param now seconds since 1970; undefined for the system's time
  * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or
- * `expired`; SwarmkeepError `other-policy`, `bad-session`
+ * `expired`; SwarmkeepError `other-policy`, `bad-session`, `bad-time`
  * @example
  * ```ts
  * const { presentation, policy, sessionKey, challenge } = anonymous;
@@ -170,7 +171,7 @@ export function verifyAnonymousPresentation(
       details: { expected: bytesToHex(expected.policy), found: bytesToHex(policy) },
     });
   }
-  const { key, period } = verifyPeriod(presented.period, trust, now ?? Math.floor(Date.now() / 1000), bls);
+  const { key, period } = verifyPeriod(presented.period, trust, clockTime(now), bls);
   if (!verifyCredentialProof(proof, { key: decodeCredentialKey(key), claim: claimOf(policy, period), context })) {
     throw new Refusal("bad-signature", "the proof is not valid for this audience, session key and challenge", {
       advice: "Check that holder and verifier use the same three values. If they do, the presentation is forged.",

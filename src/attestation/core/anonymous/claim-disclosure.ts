@@ -10,6 +10,7 @@ import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
 import { CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP } from "../../../base/statements/cose.js";
 import { TAG } from "../../../base/statements/tags.js";
 import { when } from "../../../base/statements/time.js";
+import { clockTime } from "../../../base/statements/verifier-time.js";
 import type { AttestationRecord } from "../../../ca/core/attestation-record.js";
 import { type ExpectedAttestation, checkExpectation, expectAttested } from "../../../ca/core/expected-attestation.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
@@ -94,7 +95,7 @@ export function encodeDisclosure(payload: Uint8Array, signature: Uint8Array, ope
  * Verifies offline that the expected device satisfied the expected policy with the disclosed measurements; its other
  * measurements stay hidden.
  * @param time seconds since 1970; undefined for the system's time
- * @throws SwarmkeepError `expectation-missing`, `other-device`, `other-policy`; Refusal `malformed`, `wrong-kind`,
+ * @throws SwarmkeepError `expectation-missing`, `bad-time`, `other-device`, `other-policy`; Refusal `malformed`, `wrong-kind`,
  *   `generation-old`, `generation-unknown`, `bad-signature`, `not-yet-valid` or `expired`
  * @example
  * ```ts
@@ -110,7 +111,7 @@ export function verifyClaimDisclosure(
   bls: SwarmSignatures,
 ): DisclosedClaims {
   checkExpectation(expected);
-  const now = time ?? Math.floor(Date.now() / 1000);
+  const now = clockTime(time);
   const { signed, openings } = readDisclosure(decodeCbor(encoded, "disclosure", LIMITS), "disclosure");
   const names = openings.map(({ name }) => name);
   expectAscending(names, "disclosure.openings");
@@ -120,12 +121,11 @@ export function verifyClaimDisclosure(
   if (!bls.verify(keys.bls, commitmentsToSign(trust.externalAad, payload), signature)) {
     throw new Refusal("bad-signature", "the commitments are not signed by the group key of this mesh");
   }
-  // The comparisons are negated so that they also reject NaN.
-  if (!(now >= subject.issued - CLOCK_SKEW_SECONDS)) {
+  if (now < subject.issued - CLOCK_SKEW_SECONDS) {
     const problem = `the measurements are from ${when(subject.issued)}, and the current time is ${when(now)}`;
     throw new Refusal("not-yet-valid", problem);
   }
-  if (!(now < subject.expires)) {
+  if (now >= subject.expires) {
     const problem = `the measurements' record expired at ${when(subject.expires)}, and the current time is ${when(now)}`;
     throw new Refusal("expired", problem, { advice: "The machine has to attest again." });
   }
