@@ -19,7 +19,7 @@ import { deviceShardKeys, shardId } from "../../../src/shards/keys/derivation.js
 import { seal } from "../../../src/shards/keys/deterministic-aead.js";
 import { openDeviceKeys } from "../../../src/sealing/keys/device-keys.js";
 import { type FleetKey, decodeFleetKey } from "../../../src/shards/keys/fleet-key.js";
-import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
+import { type OpenOptions, openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
 import { holdersOf } from "../../../src/shards/keys/placement.js";
 import { OPENING_INDEX } from "../../../src/shards/keys/retention.js";
 import { contextAt } from "../../../src/sealing/keys/sealed-data.js";
@@ -57,19 +57,18 @@ describe("sealed data", () => {
     await world.generate();
     const [{ data }, bare, key] = [await world.seal("text"), await sealBare("text"), await delegate()];
     const { fleetId, device } = await openWithFleetKey(key, [data]);
-    for (const [sealed, code] of [
-      [data, "other-origin"],
-      [bare, "not-sealed"],
-    ] as const) {
-      expect(await textOf(openWithFleetKey(key, [sealed], { fleetId, device }))).to.equal("text");
-      for (const named of [{ fleetId: 2 }, { fleetId: Number.NaN }, { device: device + 1 }, { device: Number.NaN }]) {
-        await expectFailure(openWithFleetKey(key, [sealed], named), code);
+    await world.withMaster(async (master) => {
+      for (const [open, code] of [
+        [(named: OpenOptions) => openWithFleetKey(key, [data], named), "other-origin"],
+        [(named: OpenOptions) => master.open([data], named), "other-origin"],
+        [(named: OpenOptions) => master.open([bare], named), "not-sealed"],
+      ] as const) {
+        expect(await textOf(open({ fleetId, device }))).to.equal("text");
+        for (const named of [{ fleetId: 2 }, { fleetId: Number.NaN }, { device: device + 1 }, { device: Number.NaN }]) {
+          await expectFailure(open(named), code);
+        }
       }
-      await expectFailure(
-        world.withMaster((master) => master.open([sealed], { fleetId: 2 })),
-        code,
-      );
-    }
+    });
   });
 
   it("opens only while its version is in force if the retention is zero, and is erased after a warning", async () => {
