@@ -103,8 +103,9 @@ async function check(context: CommandContext, options: RoleOption, source: Archi
   const checked = await checkBackup(piecesOf(source.name), source, passphrase);
   const { meshId, keys, stores, unopened, unread, hasPassphrase } = checked;
   const opener = hasPassphrase ? "the passphrase in the backup" : "this passphrase";
+  const verdict = unopened.length + unread.length === 0 ? "is good" : "was checked only in part, and showed no fault";
   const lines = [
-    `${source.name === "-" ? "The backup" : source.name} is good. Nothing was restored.`,
+    `${source.name === "-" ? "The backup" : source.name} ${verdict}. Nothing was restored.`,
     `  role      ${shownRole(checked.role)}`,
     `  mesh      ${meshId ?? "not named in the backup"}`,
     `  made      ${dateOf(checked)}`,

@@ -147,6 +147,9 @@ describe("the check of a backup", () => {
     await makeRegistrar(folder, "the factory's passphrase");
     await backUp();
     expect((await checked()).unopened).to.deep.equal(["batches/lamps/devices/0", "batches/lamps/devices/1"]);
+    expect((await attempt()).stdout)
+      .to.contain("was checked only in part")
+      .and.not.contain("is good");
   });
 
   it("opens a whole mesh with the passphrase in it, unless that is encrypted too", async () => {
