@@ -354,7 +354,7 @@ sk_status sk_get_identity(const sk_device *device, sk_identity *identity);
 /* What a verifier demands. Zero is the default of each field. */
 typedef struct {
   const char *audience; /* names the verifier or the purpose, in up to 255 bytes of UTF-8; a message needs one */
-  const char *scope;    /* has to contain the neighbour's scope, or lie within it; by default this device's own */
+  const char *scope;    /* contains the neighbour's group, or overlaps its area; by default this device's own */
   bool needs_equal_scope;
   uint32_t grace_seconds; /* for which an expired head still counts, up to 86,400; revocations since are not seen */
 

@@ -14,7 +14,7 @@ sk_status sk_own_certificate(const sk_device *device, sk_compact *own) {
 
 sk_status sk_check_begin(sk_check *check, sk_device *device, uint64_t now_ms, const sk_policy *policy) {
   SK_TRY(check_ready(device));
-  if (policy->grace_seconds > SK_DAY_SECONDS) return SK_BAD_CALL;
+  if (policy == NULL || policy->grace_seconds > SK_DAY_SECONDS) return SK_BAD_CALL;
   if (policy->scope != NULL && !sk_is_scope(sk_string(policy->scope))) return SK_BAD_CALL;
   device->now_ms = now_ms;
   *check = (sk_check){.device = device, .now = sk_now(device), .grace = policy->grace_seconds};
@@ -41,7 +41,8 @@ static bool contains(sk_bytes outer, sk_bytes inner) {
 sk_status sk_check_scope(const sk_check *check, const sk_policy *policy, sk_bytes scope) {
   const sk_bytes required = policy->scope == NULL ? check->device->token.scope : sk_string(policy->scope);
   if (policy->needs_equal_scope) return sk_equal(required, scope) ? SK_OK : SK_OUT_OF_SCOPE;
-  return contains(required, scope) || contains(scope, required) ? SK_OK : SK_OUT_OF_SCOPE;
+  const bool is_wider_area = sk_starts_with(scope, SK_TEXT("geo:")) && contains(scope, required);
+  return contains(required, scope) || is_wider_area ? SK_OK : SK_OUT_OF_SCOPE;
 }
 
 sk_neighbour sk_accepted(const sk_check *check, const sk_compact *certificate, const sk_proof *proof) {

@@ -8,10 +8,12 @@ from collections import namedtuple
 from dataclasses import dataclass
 from hashlib import sha256
 
+from clock import UNKNOWN
 from encoding import BLS, CERTIFICATE, EDDSA, HEAD, Refused, Sign1, decode, ed25519_key, encode
 from encoding import SIGNED, read_key, reading, shaped, to_sign, verify
 
 CLOCK_SKEW = 60
+LONGEST_GRACE = 86_400
 PRIVATE_CLAIM = -65537
 SCOPE = re.compile(r"geo:[0-9b-hjkmnp-z]{1,12}|grp:[a-z0-9-]+(/[a-z0-9-]+){0,7}")
 
@@ -41,13 +43,19 @@ def read_certificate(data):
 
 
 def is_scope(text):
-    return len(text) <= 64 and SCOPE.fullmatch(text) is not None
+    return type(text) is str and len(text) <= 64 and SCOPE.fullmatch(text) is not None
 
 
 def check_generation(generation, trust, name="certificate"):
     if generation != trust.generation:
         code = "generation-old" if generation < trust.generation else "generation-unknown"
         raise Refused(code, f"the {name} has the group keys of generation {generation}, not {trust.generation}")
+
+
+def check_trust_end(trust, now):
+    """A verifier that keeps running can outlive its bundle."""
+    if now > trust.ends:
+        raise Refused("expired", f"the trust bundle expired at {trust.ends}")
 
 
 def check_validity(certificate, now):
@@ -58,11 +66,16 @@ def check_validity(certificate, now):
 
 
 def check_scope(certificate, required, exact):
-    """Scopes of docs/protocol/ledger.md, section 1.3: a prefix for `geo:`, a folder for `grp:`."""
-    outer, inner = sorted((certificate.scope, required), key=len)
-    contains = is_scope(required) and inner.startswith(outer if outer.startswith("geo:") else outer + "/")
-    if outer != inner and (exact or not contains):
-        raise Refused("out-of-scope", f"the device belongs to {certificate.scope!r}")
+    """A group has to be the required one or lie below it; an area may also be wider (docs/protocol/ledger.md, 1.3)."""
+    found = certificate.scope
+    if not is_scope(required):
+        raise Refused("out-of-scope", f"the required scope {required!r} is not a valid scope")
+    if required.startswith("geo:"):
+        is_related = found.startswith(required) or required.startswith(found)
+    else:
+        is_related = found.startswith(required + "/")
+    if found != required and (exact or not is_related):
+        raise Refused("out-of-scope", f"the device belongs to {found!r}")
 
 
 def check_swarm_signature(signed, trust):
@@ -101,14 +114,14 @@ def is_revoked(proof, index):
 
 
 def check_proof(proof, index, trust, now, memory, grace=0, received=None):
-    """Checks a device's proof, and remembers its head, also one that revokes it. `now` is None without a clock.
+    """Checks a device's proof, and remembers its head, also one that revokes it. `now` may be UNKNOWN.
 
     The proof of a message has to be valid at the time at which that was `received`.
     """
     head, revoked = proof.head, is_revoked(proof, index)
-    if (received or (memory.time if now is None else now)) >= head.expires + grace:
+    if (received or (memory.time if now == UNKNOWN else now)) >= head.expires + grace:
         raise Refused("head-stale", f"the revocation proof expired at {head.expires}")
-    if now is not None and head.issued > now + CLOCK_SKEW:
+    if now != UNKNOWN and head.issued > now + CLOCK_SKEW:
         raise Refused("head-future", f"the revocation head is from {head.issued}; check this device's clock")
     if not revoked:
         memory.check(head, received, now)

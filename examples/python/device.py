@@ -12,6 +12,7 @@ from pathlib import Path
 
 from nacl.signing import SigningKey
 
+from clock import UNKNOWN
 from connection import ask
 from credential import check_generation, check_proof, check_validity, read_certificate, read_proof
 from encoding import Refused, decode, ed25519_key, encode
@@ -90,11 +91,11 @@ class Device:
         return HeadMemory(newest, lambda value: self.write("head", json.dumps(value).encode()))
 
     def trust(self):
-        return read_trust(self.read("bundle.cbor", "run `device.py join`"), self.load()[0].pins, time.time())
+        return read_trust(self.read("bundle.cbor", "run `device.py join`"), self.load()[0].pins)
 
     def known_trust(self, token):
         """The stored bundle names the trusted keys even after it has expired, unless the token has later ones."""
-        known = self.has("bundle.cbor") and read_trust((self.folder / "bundle.cbor").read_bytes(), token.pins, None)
+        known = self.has("bundle.cbor") and read_trust((self.folder / "bundle.cbor").read_bytes(), token.pins, UNKNOWN)
         return known if known and known.generation >= token.generation else None
 
     def bundles(self, token, failures, confirmed=None):

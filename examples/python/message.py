@@ -1,7 +1,8 @@
 """Verification of a signed message (docs/protocol/verification.md, section 5)."""
 
+from clock import checked_seconds, clock_time
 from credential import CLOCK_SKEW, check_generation, check_proof, check_scope, check_swarm_signature, check_validity
-from credential import read_certificate, read_proof
+from credential import LONGEST_GRACE, check_trust_end, read_certificate, read_proof
 from encoding import EDDSA, ES256, SIGNED, Refused, decode, decode_sign1, shaped, to_sign, verify
 
 MESSAGE, CERTIFICATE, PROOF = 65070, -65537, -65538
@@ -19,9 +20,13 @@ def verify_message(data, trust, audience, scope, received, memory, maximum_age=8
                    grace=0, exact_scope=False):
     """Returns the signer's certificate, the message's id and its content. The caller refuses ids that it has seen.
 
-    `received` is the time of receipt by the verifier's own clock, and `now` a later time of verification. `own_proof`
-    replaces the revocation proof in the message.
+    `now` is None for the system's time. `received` is the time of receipt by the verifier's own clock, or None for
+    `now`. `own_proof` replaces the revocation proof in the message.
     """
+    now = clock_time(now)
+    received = now if received is None else checked_seconds(received, "received", now + CLOCK_SKEW)
+    grace, maximum_age = checked_seconds(grace, "grace", LONGEST_GRACE), checked_seconds(maximum_age, "maximum_age")
+    check_trust_end(trust, now)
     parts = decode_sign1(data, 2**20 + 2560, "message")
     protected, others, content, signature = shaped(parts, [bytes, dict, bytes, bytes], "message")
     header = shaped(decode(protected, 1024, "message"), dict, "message")
@@ -55,5 +60,5 @@ def verify_message(data, trust, audience, scope, received, memory, maximum_age=8
     proof = read_proof(others[PROOF] if own_proof is None else own_proof)
     if received >= proof.head.expires + grace:
         raise Refused("head-stale", f"the revocation proof expired at {proof.head.expires}")
-    check_proof(proof, certificate.index, trust, max(received, now or received), memory, grace, received)
+    check_proof(proof, certificate.index, trust, max(received, now), memory, grace, received)
     return certificate, message_id, content

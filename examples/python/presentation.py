@@ -3,8 +3,9 @@
 from contextlib import suppress
 from hashlib import sha256
 
+from clock import UNKNOWN, checked_seconds, verifier_time
 from credential import check_generation, check_proof, check_scope, check_swarm_signature, check_validity
-from credential import is_revoked, read_certificate, read_proof
+from credential import LONGEST_GRACE, check_trust_end, is_revoked, read_certificate, read_proof
 from encoding import PRESENTATION, Refused, Sign1, decode, encode, shaped, sign1
 
 
@@ -16,8 +17,11 @@ def answer(certificate, proof, key, domain, challenge, audience):
 def judge(presentation, trust, challenge, audience, scope, now, memory, grace=0, exact_scope=False):
     """Returns certificate and proof of a device that is who it claims to be, or raises the first reason against it.
 
-    `now` is None without a clock. `memory` is the device's one HeadMemory.
+    `now` is None for the system's time, and UNKNOWN without a clock. `memory` is the device's one HeadMemory.
     """
+    now, grace = verifier_time(now), checked_seconds(grace, "grace", LONGEST_GRACE)
+    if now != UNKNOWN:
+        check_trust_end(trust, now)
     parts = shaped(decode(presentation, 2560, "presentation"), [bytes, bytes, bytes], "presentation")
     if not all(0 < len(part) <= limit for part, limit in zip(parts, (300, 1280, 640))):
         raise Refused("malformed", "a part of the presentation is empty or too long")
@@ -33,7 +37,7 @@ def judge(presentation, trust, challenge, audience, scope, now, memory, grace=0,
     if answered[2] != audience:
         raise Refused("wrong-audience", f"the answer is for {answered[2]!r}")
     check_generation(certificate.generation, trust)
-    if now is not None:
+    if now != UNKNOWN:
         check_validity(certificate, now)
     check_scope(certificate, scope, exact_scope)
     if is_revoked(proof, certificate.index):
@@ -43,6 +47,6 @@ def judge(presentation, trust, challenge, audience, scope, now, memory, grace=0,
     signed.verify(certificate.key, trust.domain)
     check_swarm_signature(certificate.signed, trust)
     check_proof(proof, certificate.index, trust, now, memory, grace)
-    if now is None and memory.time >= certificate.expires:
+    if now == UNKNOWN and memory.time >= certificate.expires:
         raise Refused("expired", f"the certificate expired at {certificate.expires}")
     return certificate, proof

@@ -2,15 +2,19 @@
 
 import json
 import unittest
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
+from unittest import mock
 
 import cbor2
 from nacl.signing import SigningKey
 
+from clock import UNKNOWN
 from credential import check_proof, is_revoked, read_certificate, read_proof
 from encoding import CERTIFICATE, REQUEST, Refused, encode, ed25519_key, sign1
 from heads import HeadMemory
+from message import verify_message
 from presentation import answer, judge
 from trust import MESH_EXTENSION, Pins, read_mesh_extension, read_trust
 
@@ -52,6 +56,30 @@ class Examples(unittest.TestCase):
     def test_accepts_the_neighbour(self):
         certificate, proof = self.judge()
         self.assertEqual((certificate.index, certificate.scope, proof.head.number), (260, "geo:u33d", 60))
+
+    def test_takes_the_system_time_unless_told_that_there_is_no_clock(self):
+        with mock.patch("time.time", lambda: NOW):
+            self.judge(now=None)
+        with mock.patch("time.time", lambda: NOW + 30 * 86_400):
+            self.refused("expired", self.judge, now=None)
+            self.judge(now=UNKNOWN)
+        with mock.patch("time.time", lambda: self.trust.ends + 1):
+            self.refused("expired", read_trust, BUNDLE, PINS)
+
+    def test_accepts_nothing_after_the_end_of_the_bundle(self):
+        ended = replace(self.trust, ends=NOW - 1)
+        self.refused("expired", self.judge, trust=ended)
+        self.refused("expired", verify_message, b"", ended, "telemetry", SCOPE, None, HeadMemory(), now=NOW)
+
+    def test_accepts_nothing_for_an_invalid_time_or_scope(self):
+        message = {"data": b"", "trust": self.trust, "audience": "telemetry", "scope": SCOPE, "received": NOW, "now": NOW}
+        for value in (float("nan"), 1000 * NOW, -1, "", [], True):
+            for name in ("now", "grace"):
+                self.refused("bad-time", self.judge, **{name: value})
+            for name in ("now", "received", "grace", "maximum_age"):
+                self.refused("bad-time", verify_message, memory=HeadMemory(), **{**message, name: value})
+        for scope in (None, "", "geo:", "g", []):
+            self.refused("out-of-scope", self.judge, scope=scope)
 
     def test_signs_the_request_of_the_example(self):
         key = SigningKey(data("enrolment", "deviceSecret"))

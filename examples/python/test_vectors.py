@@ -11,6 +11,7 @@ from unittest import mock
 import cbor2
 from nacl.signing import SigningKey
 
+from clock import UNKNOWN
 from device import Device
 from encoding import EDDSA, Refused, ed25519_key, encode, verify
 from heads import HeadMemory
@@ -53,8 +54,12 @@ def run_signature(case):
     verify(case.algorithm, key, case.message, case.signature, "vector")
 
 
+def time_of(case):
+    return UNKNOWN if case.now is None else case.now
+
+
 def run_bundle(case):
-    trust = read_trust(case.bundle, pins_of(case), case.now)
+    trust = read_trust(case.bundle, pins_of(case), time_of(case))
     assert trust.generation == getattr(case, "generation", trust.generation)
 
 
@@ -63,18 +68,18 @@ def run_update(step, device):
                                *(to_bytes(step.groupKeys[name]) for name in ("ed25519", "bls")))
     pins = replace(pins_of(step), group_key=keys, later_root=step.laterRoot,
                    contracts=step.registry and (step.registry, step.revocationList))
-    device.trust = next_trust(device.trust, step.bundle, pins, step.now, step.recovered)
+    device.trust = next_trust(device.trust, step.bundle, pins, time_of(step), step.recovered)
     assert device.trust.generation == getattr(step, "generation", device.trust.generation)
 
 
 def run_presentation(case, memory):
-    trust = read_trust(case.bundle, pins_of(case), None)
-    judge(case.presentation, trust, case.challenge, case.audience, case.scope, case.now, memory, case.graceSeconds,
-          case.scopeRule == "equal")
+    trust = read_trust(case.bundle, pins_of(case), UNKNOWN)
+    judge(case.presentation, trust, case.challenge, case.audience, case.scope, time_of(case), memory,
+          case.graceSeconds, case.scopeRule == "equal")
 
 
 def run_message(case, memory):
-    trust = read_trust(case.bundle, pins_of(case), None)
+    trust = read_trust(case.bundle, pins_of(case), UNKNOWN)
     verify_message(case.message, trust, case.audience, case.scope, case.receivedAt, memory, case.maximumAgeSeconds,
                    now=case.now, own_proof=case.proof, grace=case.graceSeconds, exact_scope=case.scopeRule == "equal")
 

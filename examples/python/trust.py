@@ -11,6 +11,7 @@ from hashlib import sha256
 from Cryptodome.Hash import keccak
 
 from authority import OCTETS, Der, check_issued, read_authority
+from clock import UNKNOWN, verifier_time
 from credential import CLOCK_SKEW, check_generation, is_scope
 from encoding import COMMITTEE, EDDSA, ES256, Refused, Sign1, decode, reading, shaped
 
@@ -49,6 +50,7 @@ class Trust:
     domain: bytes
     mesh_id: bytes
     contracts: tuple
+    ends: float
     members: tuple
 
 
@@ -63,7 +65,7 @@ def signing_domain(mesh_id, chain_id, anchor):
     return keccak256(b"".join(values) + anchor.rjust(32, b"\0") + mesh_id)
 
 
-def next_trust(last, bundle, pins, now, confirmed=None):
+def next_trust(last, bundle, pins, now=None, confirmed=None):
     """Verifies a bundle from any source, given the Trust of the `last` one, or None on a new device.
 
     A succession is signed with BLS12-381, so the group keys have to stay the same until the owner has `confirmed` the
@@ -90,8 +92,12 @@ def next_trust(last, bundle, pins, now, confirmed=None):
 
 
 @reading("trust bundle")
-def read_trust(bundle, pins, now):
-    """Verifies a bundle by itself, which suffices only for a stored one: the root key alone can forge it."""
+def read_trust(bundle, pins, now=None):
+    """Verifies a bundle by itself, which suffices only for a stored one: the root key alone can forge it.
+
+    `now` is None for the system's time, and UNKNOWN without a clock.
+    """
+    now = verifier_time(now)
     content = decode(bundle, 100_000, "trust bundle")
     if type(content) is dict and 5 in content:
         raise Refused("unsupported", "this device cannot read a root history")
@@ -123,7 +129,7 @@ def read_trust(bundle, pins, now):
     for succession in content.get(4, ()):
         if shaped(succession, [int, int, 48, 32, int, 96], "succession")[0] > generation:
             raise Refused("keys-not-certified", "the root CA has not certified the committee's group keys")
-    if now is not None:
+    if now != UNKNOWN:
         check_period(root, now, "root certificate")
         check_period(certificate, now, "certificate of the group keys")
 
@@ -135,6 +141,7 @@ def read_trust(bundle, pins, now):
         domain=signing_domain(pins.mesh_id, pins.chain_id, pins.anchor),
         mesh_id=pins.mesh_id,
         contracts=(mesh[5], mesh[6]),
+        ends=min(root.ends, certificate.ends),
         members=(),
     )
     return replace(trust, members=read_members(content[3], trust)) if 3 in content else trust

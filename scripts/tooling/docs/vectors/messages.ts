@@ -77,6 +77,7 @@ export function message(changes: MessageChanges = {}): Uint8Array {
 
 const of = (changes: MessageChanges): Fields => ({ message: message(changes) });
 const MESSAGE = part("message", message());
+const OF_LAMPS = { message: part("message-lamps", message({ certificate: certificate({ scope: "grp:city/lamps" }) })) };
 const REVOKING = proof({ revoked: [INDEX] });
 const HEAD_ENDS = ISSUED + HEAD_LIFETIME;
 const ENDING = certificate({ expires: NOW });
@@ -97,6 +98,9 @@ const forPrograms = [
   expecting("generation-unknown", "a later generation", of({ certificate: SECOND_CERTIFICATE })),
   expecting("generation-old", "the previous keys after a recovery", { bundle: RECOVERED }),
   expecting("out-of-scope", "another area", { scope: "geo:v" }),
+  expecting("accepted", "a group below the required one", { ...OF_LAMPS, scope: "grp:city" }),
+  expecting("out-of-scope", "a group that is wider than the required one", { ...OF_LAMPS, scope: "grp:city/lamps/a" }),
+  expecting("out-of-scope", "a sibling group with a common prefix", { ...OF_LAMPS, scope: "grp:city/lamp" }),
   expecting("wrong-certificate", "the serial of another certificate", of({ serial: serialOf(INDEX + 1) })),
   expecting("bad-signature", "changed content", { message: replaced(MESSAGE, "4432332e35", "4432332e36") }),
   expecting("bad-signature", "a message for another chain", of({ domain: OTHER_CHAIN })),

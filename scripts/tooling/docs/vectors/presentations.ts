@@ -262,10 +262,20 @@ const scopes = [
   expecting("out-of-scope", "a neighbouring area", { scope: "geo:u33e" }),
   expecting("out-of-scope", "a group in place of an area", { scope: "grp:u33d" }),
   expecting("accepted", "a required group above the certificate's", { presentation: LAMPS, scope: "grp:city" }),
-  expecting("accepted", "a required group below the certificate's", { presentation: LAMPS, scope: "grp:city/lamps/a" }),
+  expecting("accepted", "the required group", { presentation: LAMPS, scope: "grp:city/lamps" }),
+  expecting("out-of-scope", "a required group below the certificate's", {
+    presentation: LAMPS,
+    scope: "grp:city/lamps/a",
+  }),
+  expecting("out-of-scope", "a sibling group with a longer name", { presentation: LAMPS, scope: "grp:city/lamps-2" }),
   expecting("out-of-scope", "a group that shares part of a segment", { presentation: LAMPS, scope: "grp:city/lamp" }),
   expecting("accepted", "the same scope, where it has to be equal", { scope: "geo:u33d", scopeRule: "equal" }),
   expecting("out-of-scope", "a wider scope, where it has to be equal", { scopeRule: "equal" }),
+  expecting("out-of-scope", "a group below the required one, where it has to be equal", {
+    presentation: LAMPS,
+    scope: "grp:city",
+    scopeRule: "equal",
+  }),
 ];
 
 const others = Array.from({ length: 256 }, (_, bit) => 256 + bit).filter((index) => index !== INDEX);
