@@ -44,7 +44,7 @@ async function joined(local: LocalMesh, program: string): Promise<string[]> {
   await registrar.close();
   const { privateKey, provisioning: own } = devices[0] as ProvisionedDevice;
   const bundle = await fetched(local, CA_PATH.bundle);
-  const { generation, keys } = nextBundle(undefined, bundle, { ...own, now: undefined }, await loadChecks()).trust;
+  const { generation, keys } = nextBundle(undefined, bundle, { ...own, now: "unknown" }, await loadChecks()).trust;
   const provisioning = { ...own, lifetimeSeconds: LIFETIME_SECONDS, groupKeys: { generation, keys } };
   const [token = "", key = "", data, out] = ["token", "key", "lite", "tls"].map((name) =>
     local.workspace.folder.file(name),

@@ -180,6 +180,7 @@ export {
   type RevocationReason,
 } from "../base/statements/cose.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
+export type { VerifierTime } from "../base/statements/verifier-time.js";
 export type { Quorum } from "../base/statements/quorum.js";
 export type { AheadPlan } from "../device/certificates/ahead.js";
 export type { SignedAdmission } from "../device/certificates/candidacy.js";

@@ -4,6 +4,7 @@
  *
  * In the examples, `trust` comes from `nextBundle`, `checks` is `{ bls: nobleBls, device: nobleSignatures }`, `device`
  * has a device's `key` and its `sign`, `signByGroup` and `signByBls` are the committee's signatures, and `now` is in seconds.
+ * A function that verifies takes the system's time if `now` is undefined.
  * `signedMessage` is a result of `signMessage` for the audience `telemetry`.
  */
 import * as read from "./verify-read.js";
@@ -369,6 +370,7 @@ export {
   type RevocationReason,
 } from "../base/statements/cose.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
+export type { VerifierTime } from "../base/statements/verifier-time.js";
 export type {
   CertificateProfile,
   ColumnText,

@@ -388,7 +388,7 @@ export class Validator {
   #revoke({ body, binding }: Call): Uint8Array {
     const request = decodeRevokeRequest(body);
     if (request.by !== "device") throw refused("not-found", "not here", {});
-    const asked = verifyDeviceRevocation(request.request, this.#mesh.trust, checks);
+    const asked = verifyDeviceRevocation(request.request, this.#mesh.trust, checks, "unknown");
     const { index, reason, expiry, channelBinding, subject } = asked;
     if (subject instanceof Uint8Array) expectWithinGrace(subject, GRACE_SECONDS, this.#mesh.clock.now() / 1000);
     if (Buffer.compare(channelBinding, binding) !== 0) throw refused("wrong-channel", "another connection", {});
@@ -443,6 +443,8 @@ export class TestMesh {
   readonly validators: readonly Validator[];
   trust: Omit<typeof certificates.trust, "keys"> & { readonly keys: { bls: Uint8Array; ed25519: Uint8Array } };
   readonly revoked = new Set<number>();
+  /** The devices in `revoked` that the CRL lists as held. */
+  readonly held = new Set<number>();
   /** Digests that the ledger accepted, each of which is valid once. */
   readonly used = new Set<string>();
   /** Bundles, the oldest first. */
@@ -810,7 +812,7 @@ export class TestMesh {
       .map((index) => ({
         index,
         since: this.#listedSince.get(index) as number,
-        held: false,
+        held: this.held.has(index),
         maximumLifetime: LIFETIME_SECONDS,
         quota: QUOTA,
       }));

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { readFile, readdir, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { mock } from "node:test";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
@@ -37,7 +38,8 @@ describe("messages of a device's agent", () => {
     const now = (): number => Math.floor(mesh.clock.now() / 1000);
     const verdict = (message: Uint8Array, more: Partial<verify.MessageVerification> = {}): string => {
       const trust = verify.verifyBundle(mesh.bundle, { rootFingerprint: mesh.rootFingerprint, now: now() }, checks);
-      const result = verify.verifyMessage({ trust, message, audience, scope: "geo:u33", now: now(), checks, ...more });
+      const verifier = { trust, now: now(), memory: new verify.HeadMemory(undefined, () => undefined), checks };
+      const result = verify.verifyMessage({ ...verifier, message, audience, scope: "geo:u33", ...more });
       return result.accepted ? Buffer.from(result.content).toString() : result.refusal.code;
     };
     const calls = (): number => mesh.validators.reduce((sum, validator) => sum + validator.calls.length, 0);
@@ -182,6 +184,7 @@ describe("messages of a device's agent", () => {
     );
     const submitted: unknown[] = [];
     const marks: unknown[] = [];
+    const clock = mock.method(Date, "now", () => 1000 * (now() + 6 * 3_600));
     await runExample(code.replaceAll(IMPORT, ""), {
       ...Object.fromEntries(imported),
       openDevice: async () => ({ agent }),
@@ -194,11 +197,10 @@ describe("messages of a device's agent", () => {
       saveBundle: (bundle: Uint8Array) => expect(bundle).to.deep.equal(mesh.bundle),
       rootFingerprint: mesh.rootFingerprint,
       receivedAt: now(),
-      Date: { now: () => 1000 * (now() + 6 * 3_600) },
       chainId,
       address: `0x${hex(anchor)}`,
       readings: { submit: (argument: unknown) => submitted.push(argument) },
-    });
+    }).finally(() => clock.mock.restore());
     expect(marks).not.to.have.length(0);
     expect(submitted).to.have.length(1);
     expect(submitted[0]).to.include({ content: `0x${"2a".padStart(64, "0")}` });
@@ -217,7 +219,7 @@ pins = Pins(chain_id=given["chain"], **{name: bytes.fromhex(text) for name, text
 trust = read_trust(bytes.fromhex(given["bundle"]), pins, given["now"])
 for message, audience, received in given["cases"]:
     try:
-        certificate, _, content = verify_message(bytes.fromhex(message), trust, audience, "geo:u33", received, HeadMemory(), 300)
+        certificate, _, content = verify_message(bytes.fromhex(message), trust, audience, "geo:u33", received, HeadMemory(), 300, now=max(received, given["now"]))
         print(certificate.key[1], content.decode())
     except Refused as refused:
         print(refused.code)

@@ -38,6 +38,18 @@ describe("a verifier's folder", () => {
     expect(await codeOf(open({ now: 2 * NOW }))).to.equal("expired");
   });
 
+  it("openVerifier takes the system's time, unless the device says that it has no clock", async () => {
+    await open({ bundle: await mesh.bundle() });
+    const clock = mock.method(Date, "now", () => 2_000 * NOW);
+    try {
+      expect(await codeOf(open())).to.equal("expired");
+      expect((await open({ now: "unknown" })).trust.generation).to.equal(1);
+    } finally {
+      clock.mock.restore();
+    }
+    for (const now of [null, NaN, 1_000 * NOW, new Date()]) expect(await codeOf(open({ now }))).to.equal("bad-time");
+  });
+
   it("shares its bundle and heads with the commands", async () => {
     const first = await mesh.bundle();
     const { memory } = await open({ bundle: first });
@@ -81,7 +93,6 @@ describe("a verifier's folder", () => {
       { rootFingerprint: digits.slice(2) },
       { rootFingerprint: undefined },
       { recovered: new Uint8Array(31) },
-      { now: NaN },
       { bundel: await mesh.bundle() },
       { bundle: "bundle.cbor" },
     ]) {

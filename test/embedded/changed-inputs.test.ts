@@ -136,7 +136,7 @@ describe("the C library and swarmkeep/verify", function () {
 
     async function trusting(bundle: Uint8Array): Promise<MeshTrust> {
       expect((await call("bundle", rootFingerprint, meshId, 0, bundle)).code).to.equal("accepted");
-      return verifyBundle(bundle, { rootFingerprint, meshId, now: undefined }, CHECKS);
+      return verifyBundle(bundle, { rootFingerprint, meshId, now: "unknown" }, CHECKS);
     }
 
     it("agree on changed tokens with a correct checksum", () => {

@@ -46,7 +46,7 @@ const CHECKS = { bls: blstBls, device: nativeSignatures };
 const [PINS] = PRESENTATIONS as [PresentationCase];
 
 const trustOf = (encoded: Uint8Array) =>
-  verifyBundle(encoded, { rootFingerprint: PINS.rootFingerprint, now: undefined }, CHECKS);
+  verifyBundle(encoded, { rootFingerprint: PINS.rootFingerprint, now: "unknown" }, CHECKS);
 const emptyMemory = () => new HeadMemory(undefined, () => undefined);
 const codeOf = (result: ReturnType<typeof verifyPresentation>) => (result.accepted ? "accepted" : result.refusal.code);
 
@@ -134,7 +134,7 @@ describe("the C library's neighbours", () => {
             const changed = original.with(at, byte ^ (1 << (at % 8)));
             const expected =
               kind === "message"
-                ? verifyMessage({ ...terms, message: changed })
+                ? verifyMessage({ ...terms, message: changed, memory: emptyMemory() })
                 : verifyPresentation({ ...terms, presentation: changed, challenge: CHALLENGE, memory: emptyMemory() });
             expect(await meet({ ...one, [kind]: changed }), `byte ${at}`).to.equal(codeOf(expected));
           }
@@ -187,7 +187,7 @@ describe("the C library's neighbours", () => {
           const accepted = { accepted: true, index: DEVICE.index };
           expect(verifyPresentation({ ...terms(), ...asked, presentation: await present() })).to.include(accepted);
           const [message = new Uint8Array()] = (await sign("telemetry", "23.5")).values;
-          const result = verifyMessage({ ...terms(), audience: "telemetry", message });
+          const result = verifyMessage({ ...terms(), audience: "telemetry", message, memory: emptyMemory() });
           expect(result).to.include({ ...accepted, signedAt: mesh.now });
           expect(result.accepted && Buffer.from(result.content).toString()).to.equal("23.5");
         });

@@ -19,6 +19,7 @@ import { type Reader, bytes, extendedTuple, text, tuple, uint } from "../../base
 import { Refusal } from "../../base/encoding/refusal.js";
 import { type Enrolment, enrolmentValue, readEnrolment } from "../../ca/core/request.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
+import { clockTime } from "../../base/statements/verifier-time.js";
 
 /** Maximum lengths in bytes of the parts of a request that are sent beside the signed object. */
 export const MAXIMUM_EVIDENCE_LENGTH = 278_528;
@@ -201,7 +202,7 @@ export interface AttestedSubject {
  * Verifies that a request comes from a machine with a valid certificate or in a manifest, and that its policy and
  * evidence match the signed hashes. The caller has to check the channel binding, the head, and that the machine is
  * registered and not revoked.
- * @param now seconds since 1970
+ * @param now seconds since 1970, or undefined for the system's time
  * @throws Refusal
  * @example
  * ```ts
@@ -214,10 +215,11 @@ export interface AttestedSubject {
 export function verifyAttestationRequest(
   request: AttestationRequest,
   trust: CertificateTrust,
-  now: number,
+  now: number | undefined,
   checks: SignatureChecks,
 ): AttestationClaim & { readonly subject: AttestedSubject } {
-  return verifyRequestOf((identity) => signerOf(identity, trust, now, checks), request, trust, checks);
+  const time = clockTime(now);
+  return verifyRequestOf((identity) => signerOf(identity, trust, time, checks), request, trust, checks);
 }
 
 /** The variant of `verifyAttestationRequest` for members, which accept further identities. */

@@ -31,7 +31,7 @@ export function clockTime(now: number | undefined): number {
     kind: "usage",
     code: "bad-time",
     advice:
-      'Leave `now` out for the system\'s time, or give seconds. Only the checks of presentations, revocation proofs, bundles and shard maps take "unknown".',
+      'Leave `now` out for the system\'s time, or give seconds. A device without a clock passes "unknown", and asks for a presentation in place of a message or a certificate.',
   });
 }
 

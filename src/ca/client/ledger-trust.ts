@@ -30,7 +30,7 @@ export function trustUnderLedger(
   office: GenerationTrust,
   checks: SignatureChecks,
 ): MeshTrust {
-  const pins = { rootFingerprint, meshId, minimumGeneration: office.generation, now: undefined };
+  const pins = { rootFingerprint, meshId, minimumGeneration: office.generation, now: "unknown" } as const;
   const trust = verifyBundle(bundle, pins, checks);
   if (isSameKeys(trust.keys, office.keys)) return trust;
   throw new Refusal("wrong-mesh", "its group keys are not those of the ledger");

@@ -43,6 +43,7 @@ import {
   markOf,
 } from "./roots/root-history.js";
 import { verifyRootStep } from "./roots/root-steps.js";
+import { type VerifierTime, verifierTime } from "../../base/statements/verifier-time.js";
 
 /** Maximum number of generations in a bundle. */
 export const MAXIMUM_GENERATIONS = 64;
@@ -134,8 +135,8 @@ export interface BundlePins {
   readonly minimumGeneration?: number;
   /** The `rootMark` of the newest bundle that this verifier has seen; earlier roots are refused. */
   readonly minimumRoot?: RootMark | undefined;
-  /** Seconds since 1970; undefined on a device without a clock. */
-  readonly now: number | undefined;
+  /** Seconds since 1970, or `"unknown"` on a device without a clock. Default: the system's time. */
+  readonly now?: VerifierTime | undefined;
 }
 
 /** A verified mesh, passed as `trust` to all other checks. */
@@ -146,8 +147,8 @@ export interface MeshTrust extends CertificateTrust, HeadTrust, MeshFacts {
   /** All generations in the bundle, the oldest first. */
   readonly generations: readonly KnownGeneration[];
   /**
-   * Validity of the root certificate and of its certificate for the newest keys, which `verifyBundle` has checked;
-   * long-running verifiers must check it again.
+   * Validity of the root certificate and of its certificate for the newest keys, which `verifyBundle` has checked.
+   * The checks of certificates, presentations and messages refuse everything after its end.
    */
   readonly validity: Validity;
   readonly committee: CommitteeList | undefined;
@@ -184,6 +185,7 @@ export function trustFrom(facts: MeshFacts): MeshFacts & HeadDomains {
  * ```
  */
 export function verifyBundle(encoded: Uint8Array, pins: BundlePins, checks: SignatureChecks): MeshTrust {
+  const now = verifierTime(pins.now);
   const bundle = decodeBundle(encoded);
   const history = bundle.rootHistory && decodeRootHistory(bundle.rootHistory, bundle.root);
   const pinned = [bundle.root, ...(history?.steps ?? []).map(({ certificate }) => certificate)].findIndex((one) =>
@@ -223,16 +225,16 @@ export function verifyBundle(encoded: Uint8Array, pins: BundlePins, checks: Sign
   const generations = followSuccessions([...earlier, ...certified], bundle.successions ?? [], externalAad, checks.bls);
   const { generation, keys } = generations.at(-1) as KnownGeneration;
   const facts = { ...newest, generation, keys };
-  if (facts.generation < (pins.minimumGeneration ?? 0)) {
+  if (!(facts.generation >= (pins.minimumGeneration ?? 0))) {
     const seen = pins.minimumGeneration;
     throw new Refusal(
       "generation-old",
       `the bundle ends at generation ${facts.generation}, but generation ${seen} was seen before`,
     );
   }
-  if (pins.now !== undefined) {
-    checkPeriod("root certificate", root, pins.now);
-    checkPeriod("cross-certificate", { notBefore, notAfter }, pins.now);
+  if (now !== "unknown") {
+    checkPeriod("root certificate", root, now);
+    checkPeriod("cross-certificate", { notBefore, notAfter }, now);
   }
   const trust = { ...trustFrom(facts), former: formerOf(generations) };
   const committee =
@@ -266,13 +268,12 @@ function expectSigned(
 }
 
 function checkPeriod(what: string, { notBefore, notAfter }: Validity, now: number): void {
-  // This form of the comparison also refuses NaN.
-  if (!(now >= notBefore - CLOCK_SKEW_SECONDS)) {
+  if (now < notBefore - CLOCK_SKEW_SECONDS) {
     throw new Refusal(
       "not-yet-valid",
       `the ${what} is not valid before ${when(notBefore)}, and the current time is ${when(now)}`,
     );
   }
-  if (!(now <= notAfter))
+  if (now > notAfter)
     throw new Refusal("expired", `the ${what} expired at ${when(notAfter)}, and the current time is ${when(now)}`);
 }

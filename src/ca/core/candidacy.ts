@@ -72,7 +72,7 @@ export function decodeCandidacy(
 /**
  * Verifies that the request comes from a gateway with a valid certificate. The caller has to check the channel binding,
  * that the device is not revoked, and that its grant allows another candidate.
- * @param now seconds since 1970
+ * @param now seconds since 1970, or undefined for the system's time
  * @throws Refusal, `wrong-class` if the device is not a gateway
  * @example
  * ```ts
@@ -84,7 +84,7 @@ export function decodeCandidacy(
 export function verifyCandidacy(
   encoded: Uint8Array,
   trust: CertificateTrust,
-  now: number,
+  now: number | undefined,
   checks: SignatureChecks,
 ): Candidacy & { readonly device: Certificate } {
   const signed = decodeCandidacy(encoded);

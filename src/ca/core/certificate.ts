@@ -17,6 +17,7 @@ import { type SignatureChecks, verifyByGroup } from "../../base/encoding/signatu
 import { type GenerationTrust, keysOfCertificate } from "../../committee/core/succession.js";
 import { when } from "../../base/statements/time.js";
 import { meshSerials } from "./mesh-serials.js";
+import { clockTime } from "../../base/statements/verifier-time.js";
 
 /** Maximum length of a certificate in bytes. */
 export const MAXIMUM_CERTIFICATE_LENGTH = 300;
@@ -157,11 +158,13 @@ export function decodeCertificate(encoded: Uint8Array): Certificate {
 export interface CertificateTrust extends GenerationTrust {
   /** The EIP-712 domain separator of the TrustAnchor. */
   readonly externalAad: Uint8Array;
+  /** The end of the bundle that the keys come from, in seconds since 1970. */
+  readonly validity?: { readonly notAfter: number };
 }
 
 /**
  * Checks that `now` is within a certificate's validity, allowing for clock skew at its start.
- * @param now seconds since 1970.
+ * @param now seconds since 1970, or undefined for the system's time
  * @throws Refusal `not-yet-valid` or `expired`
  * @example
  * ```ts
@@ -170,24 +173,32 @@ export interface CertificateTrust extends GenerationTrust {
  */
 export function checkValidity(
   { notBefore, expires }: Pick<CertificateFields, "notBefore" | "expires">,
-  now: number,
+  now?: number,
 ): void {
-  // This form of the comparison also refuses NaN.
-  if (!(now >= notBefore - CLOCK_SKEW_SECONDS)) {
+  const time = clockTime(now);
+  // This form of the comparisons also refuses missing fields.
+  if (!(time >= notBefore - CLOCK_SKEW_SECONDS)) {
     throw new Refusal(
       "not-yet-valid",
-      `the certificate is not valid before ${when(notBefore)}, and the current time is ${when(now)}`,
+      `the certificate is not valid before ${when(notBefore)}, and the current time is ${when(time)}`,
     );
   }
-  if (!(now < expires)) {
-    throw new Refusal("expired", `the certificate expired at ${when(expires)}, and the current time is ${when(now)}`);
+  if (!(time < expires)) {
+    throw new Refusal("expired", `the certificate expired at ${when(expires)}, and the current time is ${when(time)}`);
   }
+}
+
+/** Refuses all certificates once the bundle has expired, which a verifier can outlive. @throws Refusal `expired` */
+export function checkTrustEnd({ validity }: Pick<CertificateTrust, "validity">, now: number): void {
+  if (validity === undefined || now <= validity.notAfter) return;
+  const problem = `the trust bundle expired at ${when(validity.notAfter)}, and the current time is ${when(now)}`;
+  throw new Refusal("expired", problem, { advice: "Give the verifier a newer trust bundle." });
 }
 
 /**
  * Decodes a certificate and verifies signature, generation and validity. Revocation, possession of the key and scope
  * are checked by `verifyPresentation`.
- * @param now seconds since 1970
+ * @param now seconds since 1970, or undefined for the system's time
  * @throws Refusal
  * @example
  * ```ts
@@ -197,12 +208,14 @@ export function checkValidity(
 export function verifyCertificate(
   encoded: Uint8Array,
   trust: CertificateTrust,
-  now: number,
+  now: number | undefined,
   checks: SignatureChecks,
 ): Certificate {
+  const time = clockTime(now);
   const certificate = decodeCertificate(encoded);
-  const keys = keysOfCertificate(certificate, trust, now);
-  checkValidity(certificate, now);
+  const keys = keysOfCertificate(certificate, trust, time);
+  checkTrustEnd(trust, time);
+  checkValidity(certificate, time);
   checkCertificateSignature(certificate, { externalAad: trust.externalAad, keys }, checks);
   return certificate;
 }

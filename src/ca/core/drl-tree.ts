@@ -96,13 +96,15 @@ export function drlPosition(index: number): { readonly position: number; readonl
 }
 
 /**
- * Whether `bit` is set in a word of the list.
+ * Whether `bit` is set in a word of the list; also true if the word has no such bit.
  * @example
  * ```ts
  * isListed(new Uint8Array(32).fill(1, 31), 0); // => true
  * ```
  */
 export function isListed(word: Uint8Array, bit: number): boolean {
+  // A bit that the word lacks must not read as "not revoked".
+  if (word.length !== 32 || !Number.isInteger(bit) || bit < 0 || bit >= WORD_BITS) return true;
   return (((word[31 - (bit >> 3)] as number) >> (bit & 7)) & 1) === 1;
 }
 

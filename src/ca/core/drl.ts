@@ -10,7 +10,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytesToSign } from "../../base/encoding/cose.js";
 import { WORD_BITS, drlDepth, drlPosition, isListed, nodesAbove } from "./drl-tree.js";
-import type { HeadMemory } from "./head-memory.js";
+import { type HeadMemory, expectMemory } from "./head-memory.js";
 import { type Reader, bytes, nullable, oneOf, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import { type GroupKeys, type SignatureChecks, verifyByGroup } from "../../base/encoding/signatures.js";
@@ -18,6 +18,7 @@ import { when } from "../../base/statements/time.js";
 import { type FormerKeys, isInTransition } from "../../committee/core/succession.js";
 import { type GraceUsed, checkedGrace, graceUsed } from "./grace.js";
 import { checkListAge } from "./list-age.js";
+import { type VerifierTime, verifierTime } from "../../base/statements/verifier-time.js";
 
 export { WORD_BITS, drlPosition, isListed };
 
@@ -194,6 +195,7 @@ const revoked = (index: number): Refusal => new Refusal("revoked", `device ${ind
 
 /** Returns the device's bit in the list of the proof's head. @throws Refusal `not-listed` */
 export function showsListed(proof: DrlProof, index: number): boolean {
+  if (!Number.isSafeInteger(index) || index < 0) throw new Refusal("not-listed", `${index} is not a device's index`);
   const { position, bit } = drlPosition(index);
   const { head, word, path } = proof;
   if (position >= head.words) {
@@ -222,25 +224,27 @@ export interface HeadTrust extends HeadDomains {
  * Returns the clock's time or, without a clock, the latest time that the group keys are known to have signed. Dates of
  * the root's certificates do not count: a thief of the root key could stop the verifier with one that lies ahead.
  */
-export function knownTime({ trust, now, memory }: Pick<ProofVerifier, "trust" | "now" | "memory">): number {
-  return now ?? Math.max(memory.lowerBound(undefined) ?? 0, trust.committee?.issued ?? 0);
+export function knownTime({ trust, now, memory }: Pick<TimedVerifier, "trust" | "now" | "memory">): number {
+  return now === "unknown" ? Math.max(memory.lowerBound(undefined) ?? 0, trust.committee?.issued ?? 0) : now;
 }
 
 /**
  * Whether a head may be signed by the previous group keys: it must predate the re-key, and the transition period in
  * which those keys are still accepted must not be over. Without a clock, the head must also expire within that time.
  */
-function countsUnder(former: FormerKeys, { issued, expires }: DrlHead, verifier: ProofVerifier): boolean {
-  return issued <= former.since && isInTransition(former, verifier.now ?? Math.max(expires, knownTime(verifier)));
+function countsUnder(former: FormerKeys, { issued, expires }: DrlHead, verifier: TimedVerifier): boolean {
+  const time = verifier.now === "unknown" ? Math.max(expires, knownTime(verifier)) : verifier.now;
+  return issued <= former.since && isInTransition(former, time);
 }
 
 /**
  * Checks a head's validity, that it is the newest or has the same list, and its signature; then stores it. For a
  * device's proof, `verifyDrlProof` accepts more older heads.
- * @param clock seconds since 1970, or undefined on a device without a clock
+ * @param now seconds since 1970, undefined for the system's time, or `"unknown"` on a device without a clock
  * @param graceSeconds for which an expired head is accepted, at most a day
  * @returns a report if the head has expired
- * @throws Refusal `head-stale`, `head-future`, `head-rollback` or `bad-signature`; SwarmkeepError `bad-grace`
+ * @throws Refusal `head-stale`, `head-future`, `head-rollback` or `bad-signature`; SwarmkeepError `bad-grace`,
+ * `bad-time` or `memory-missing`
  * @example
  * ```ts
  * const memory = new HeadMemory(undefined, () => undefined);
@@ -251,12 +255,12 @@ function countsUnder(former: FormerKeys, { issued, expires }: DrlHead, verifier:
 export function verifyDrlHead(
   signed: Pick<DrlProof, "head" | "algorithm" | "signature">,
   trust: HeadTrust,
-  clock: number | undefined,
+  now: VerifierTime | undefined,
   memory: HeadMemory,
   checks: SignatureChecks,
   graceSeconds = 0,
 ): GraceUsed | undefined {
-  const verifier = { trust, now: clock, memory, checks, graceSeconds };
+  const verifier = timedVerifier({ trust, now, memory, checks, graceSeconds });
   const grace = checkTimes(signed.head, verifier);
   memory.checkShown({ head: signed.head });
   memory.remember(signed.head, verifiedStatement(signed, verifier));
@@ -266,8 +270,8 @@ export function verifyDrlHead(
 /** The verifier of a revocation proof. */
 export interface ProofVerifier {
   readonly trust: HeadTrust;
-  /** Seconds since 1970, or undefined on a device without a clock. */
-  readonly now: number | undefined;
+  /** Seconds since 1970, or `"unknown"` on a device without a clock. Default: the system's time. */
+  readonly now?: VerifierTime | undefined;
   readonly memory: HeadMemory;
   readonly checks: SignatureChecks;
   /** Seconds for which an expired head is accepted; 0 by default, at most a day. */
@@ -276,6 +280,17 @@ export interface ProofVerifier {
   readonly maximumListAgeSeconds?: number | undefined;
   /** The time of receipt, if the proof came in a signed message. */
   readonly receivedAt?: number | undefined;
+}
+
+/** A verifier that has read its clock, so that all checks of one call use the same time. */
+export interface TimedVerifier extends ProofVerifier {
+  readonly now: VerifierTime;
+}
+
+/** @throws SwarmkeepError `bad-time` or `memory-missing` */
+export function timedVerifier(verifier: ProofVerifier): TimedVerifier {
+  expectMemory(verifier.memory);
+  return { ...verifier, now: verifierTime(verifier.now) };
 }
 
 /**
@@ -291,18 +306,19 @@ export interface ProofVerifier {
  * ```
  */
 export function verifyDrlProof(proof: DrlProof, index: number, verifier: ProofVerifier): GraceUsed | undefined {
-  const { memory, receivedAt } = verifier;
+  const timed = timedVerifier(verifier);
+  const { memory, receivedAt } = timed;
   const { head, word, path } = proof;
   const isRevoked = showsListed(proof, index);
-  const grace = checkTimes(head, verifier);
+  const grace = checkTimes(head, timed);
   const shown = { index, word, path };
   if (!isRevoked) memory.checkShown({ head, proof: shown, receivedAt });
-  memory.remember(head, verifiedStatement(proof, verifier), shown, receivedAt !== undefined);
+  memory.remember(head, verifiedStatement(proof, timed), shown, receivedAt !== undefined);
   if (isRevoked) throw revoked(index);
   return grace;
 }
 
-function checkTimes(head: DrlHead, verifier: ProofVerifier): GraceUsed | undefined {
+function checkTimes(head: DrlHead, verifier: TimedVerifier): GraceUsed | undefined {
   const { now: clock, graceSeconds = 0 } = verifier;
   const now = knownTime(verifier);
   const grace = graceUsed(head.expires, now, checkedGrace(graceSeconds));
@@ -311,7 +327,7 @@ function checkTimes(head: DrlHead, verifier: ProofVerifier): GraceUsed | undefin
     throw new Refusal("head-stale", `the head expired at ${when(head.expires)}, and the current time is ${when(now)}`);
   }
   checkListAge(head.issued, now, verifier.maximumListAgeSeconds);
-  if (clock !== undefined && !(head.issued <= clock + CLOCK_SKEW_SECONDS)) {
+  if (clock !== "unknown" && !(head.issued <= clock + CLOCK_SKEW_SECONDS)) {
     throw new Refusal(
       "head-future",
       `the head was issued at ${when(head.issued)}, but the current time is ${when(clock)}`,
@@ -323,7 +339,7 @@ function checkTimes(head: DrlHead, verifier: ProofVerifier): GraceUsed | undefin
 /** Returns the head's digest, signer and signature, by which the memory recognises it. @throws Refusal `bad-signature` */
 function verifiedStatement(
   { head, algorithm, signature }: Pick<DrlProof, "head" | "algorithm" | "signature">,
-  verifier: ProofVerifier,
+  verifier: TimedVerifier,
 ): Uint8Array {
   const { trust, memory, checks } = verifier;
   const { former } = trust;

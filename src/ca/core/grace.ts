@@ -28,6 +28,6 @@ export function checkedGrace(graceSeconds = 0): number {
 }
 
 /** Returns the report for something that was accepted at `now`; undefined if it had not expired. */
-export function graceUsed(expires: number, now: number | undefined, limitSeconds = 0): GraceUsed | undefined {
-  return now === undefined || now < expires ? undefined : { expiredSeconds: now - expires, limitSeconds };
+export function graceUsed(expires: number, now: number, limitSeconds = 0): GraceUsed | undefined {
+  return now < expires ? undefined : { expiredSeconds: now - expires, limitSeconds };
 }

@@ -6,6 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { Refusal } from "../../base/encoding/refusal.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
 import {
   type DeviceProof,
   type HeadMark,
@@ -128,6 +129,19 @@ export class HeadMemory {
     this.#isStored = true;
     if (!this.isVerified(statement)) this.#verified = [...this.#verified.slice(1 - KEPT), statement];
   }
+}
+
+/**
+ * Rejects a verification without a memory, which would accept a device's old proof after seeing its revocation.
+ * @throws SwarmkeepError `memory-missing`
+ */
+export function expectMemory(memory: HeadMemory): void {
+  if (typeof memory?.remember === "function") return;
+  throw new SwarmkeepError("a verifier needs `memory`, in which it keeps the revocations that it has seen", {
+    kind: "usage",
+    code: "memory-missing",
+    advice: "Pass the `memory` of openVerifier, or one HeadMemory for all verifications.",
+  });
 }
 
 function rollback(head: HeadMark, mark: HeadMark, reason: string): Refusal {

@@ -22,6 +22,7 @@ import {
   verifyBundle,
 } from "./bundle.js";
 import { expectReached, markOf } from "./roots/root-history.js";
+import { type VerifierTime, verifierTime } from "../../base/statements/verifier-time.js";
 
 /** All that a verifier knows of its mesh from other sources than bundles. A provisioning file has these values. */
 export interface TrustPins extends BundlePins {
@@ -58,7 +59,7 @@ export interface TrustedBundle {
  * @param last the previous result, or its stored `bundle`; undefined only for a verifier that never had one
  * @param offered a bundle from any source
  * @throws Refusal `wrong-mesh` if the group keys do not follow from the trusted ones, `root-forged` if those did not
- * sign a change of the root, and the errors of `verifyBundle`
+ * sign a change of the root, `malformed` if `last` has another type, and the errors of `verifyBundle`
  * @example
  * ```ts
  * const first = nextBundle(undefined, bundle, { rootFingerprint, now }, checks);
@@ -72,8 +73,9 @@ export function nextBundle(
   pins: TrustPins,
   checks: SignatureChecks,
 ): TrustedBundle {
-  const found = verifyBundle(offered, pins, checks);
-  const stored = last instanceof Uint8Array ? last : last?.bundle;
+  const now = verifierTime(pins.now);
+  const stored = bytesOf(last);
+  const found = verifyBundle(offered, { ...pins, now }, checks);
   const isSame = stored !== undefined && equalBytes(stored, offered);
   const reopen = (bundle: Uint8Array): MeshTrust => reopenBundle(bundle, checks, pins.rootFingerprint).trust;
   const known = last instanceof Uint8Array ? (isSame ? found : reopen(last)) : last?.trust;
@@ -96,20 +98,30 @@ export function nextBundle(
     if (equalBytes(markOf({ certificates: roots }).key, markOf({ certificates: rootsIn(kept.bundle) }).key)) {
       expectFacts(found, kept.trust, ["registry", "revocationList"], "that of the last bundle");
     }
-    if (!isNewer({ bundle: offered, trust: found }, kept) && isValid(kept.trust, pins.now)) return kept;
+    if (!isNewer({ bundle: offered, trust: found }, kept) && isValid(kept.trust, now)) return kept;
   }
   if (!isKnownHistory(found, known, pins)) expectHistorySigner(found, trusted);
 
   const bundle = hasUnknownFormerKeys(found, trusted) ? withSafeTransition(offered, found, kept?.trust) : offered;
   const trust = bundle === offered ? found : verifyBundle(bundle, pins, checks);
-  if (kept === undefined || !lacks({ bundle, trust }, kept, pins.now)) return accepted(bundle, trust);
-  return isValid(kept.trust, pins.now) ? kept : { ...kept, trust: verifyBundle(kept.bundle, pins, checks) };
+  if (kept === undefined || !lacks({ bundle, trust }, kept, now)) return accepted(bundle, trust);
+  return isValid(kept.trust, now) ? kept : { ...kept, trust: verifyBundle(kept.bundle, pins, checks) };
+}
+
+/** A stored bundle in another form, such as an ArrayBuffer, must not make this a verifier that never had one. */
+function bytesOf(last: TrustedBundle | Uint8Array | undefined): Uint8Array | undefined {
+  if (last instanceof Uint8Array) return last;
+  if (last === undefined || last === null) return undefined;
+  if (last.bundle instanceof Uint8Array && last.trust !== undefined) return last.bundle;
+  throw new Refusal("malformed", "the last bundle is neither a Uint8Array nor a result of nextBundle", {
+    advice: "Pass the stored bytes as a Uint8Array.",
+  });
 }
 
 /** Reads a bundle that was trusted before. It may have expired since, or predate the root that is pinned now. */
 export function reopenBundle(last: Uint8Array, checks: SignatureChecks, pinned?: Uint8Array): TrustedBundle {
   const rootFingerprint = pinned !== undefined && hasRoot(last, pinned) ? pinned : sha256(decodeBundle(last).root);
-  return { bundle: last, trust: verifyBundle(last, { rootFingerprint, now: undefined }, checks), isNew: false };
+  return { bundle: last, trust: verifyBundle(last, { rootFingerprint, now: "unknown" }, checks), isNew: false };
 }
 
 /**
@@ -129,8 +141,8 @@ function accepted(bundle: Uint8Array, trust: MeshTrust): TrustedBundle {
 
 const STOLEN_KEY_ADVICE = "Fetch the bundle from another source, and inform the founder: a key may be stolen.";
 
-function isValid({ validity }: MeshTrust, now: number | undefined): boolean {
-  return now === undefined || now <= validity.notAfter;
+function isValid({ validity }: MeshTrust, now: VerifierTime): boolean {
+  return now === "unknown" || now <= validity.notAfter;
 }
 
 const FACT_NAMES = {
@@ -282,7 +294,7 @@ function withSafeTransition(
  * keys, a device has no X.509 chain. Without its root history, it would refuse that history once the keys that signed
  * it are retired, although validators serve it until the root has certified the new keys.
  */
-function lacks(offered: Omit<TrustedBundle, "isNew">, last: TrustedBundle, now: number | undefined): boolean {
+function lacks(offered: Omit<TrustedBundle, "isNew">, last: TrustedBundle, now: VerifierTime): boolean {
   const [found, known] = [offered.trust, last.trust];
   if (known.committee !== undefined && found.committee === undefined) return true;
   if (known.roots !== undefined) {
@@ -292,7 +304,7 @@ function lacks(offered: Omit<TrustedBundle, "isNew">, last: TrustedBundle, now: 
   if (found.generation !== known.generation) return false;
   if ((found.committee?.tick ?? -1) < (known.committee?.tick ?? -1)) return true;
   const { former } = known;
-  const isRunning = former !== undefined && (now === undefined || isInTransition(former, now));
+  const isRunning = former !== undefined && (now === "unknown" || isInTransition(former, now));
   if (isRunning && found.former === undefined) return true;
   const isCertified = (bundle: Uint8Array): boolean => newestFactsIn(bundle).generation === known.generation;
   return isCertified(last.bundle) && !isCertified(offered.bundle);

@@ -14,7 +14,7 @@ export function isRecoveryStep(
   if (pins.recovered === undefined) return false;
   const resultWith = (recovered: Uint8Array | undefined): Uint8Array | undefined => {
     try {
-      return nextBundle(last, offered, { ...pins, groupKeys: undefined, recovered, now: undefined }, checks).bundle;
+      return nextBundle(last, offered, { ...pins, groupKeys: undefined, recovered, now: "unknown" }, checks).bundle;
     } catch (error) {
       if (error instanceof Refusal) return undefined;
       throw error;

@@ -25,6 +25,7 @@ import {
 import { isSameKey } from "../../base/encoding/same-key.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { keysOfCertificate } from "../../committee/core/succession.js";
+import { type VerifierTime, verifierTime } from "../../base/statements/verifier-time.js";
 
 export interface RequestTrust extends CertificateTrust {
   readonly meshId: Uint8Array;
@@ -53,6 +54,8 @@ export interface RequestMemory {
 /**
  * Checks everything that follows from the request itself and the mesh's keys. The caller has to check the batch, policy
  * and times against the ledger, revocation, and the channel binding.
+ * @param now decides whether the previous group keys still count: seconds since 1970, undefined for the system's time,
+ * or `"unknown"` if `trust` contains those keys only while they do
  * @throws Refusal `bad-signature`, `not-listed`, `generation-old`, `generation-unknown`, `malformed` or `wrong-kind`
  * @example
  * ```ts
@@ -65,19 +68,21 @@ export function checkRequest(
   trust: CertificateTrust & { readonly meshId: Uint8Array },
   checks: SignatureChecks,
   memory?: RequestMemory,
+  now?: VerifierTime,
 ): CheckedRequest {
-  return checkRequestWithCodes(signed, trust, checks, memory);
+  return checkRequestWithCodes(signed, trust, checks, memory, verifierTime(now));
 }
 
-/** The validator's variant of `checkRequest`, which also accepts first-boot codes. */
+/** The validator's variant of `checkRequest`, which also accepts first-boot codes. Its `trust` drops retired keys. */
 export function checkRequestWithCodes(
   signed: SignedRequest,
   trust: RequestTrust,
   checks: SignatureChecks,
   memory?: RequestMemory,
+  now: VerifierTime = "unknown",
 ): CheckedRequest {
   const { request } = signed;
-  const { signer, deviceClass, renewed } = checkSubject(request, trust, checks, memory);
+  const { signer, deviceClass, renewed } = checkSubject(request, trust, checks, memory, now);
   if (!isSignedByDevice(signed, signer, trust.externalAad, checks.device)) {
     const expected = renewed === undefined ? "manifest key" : "renewed certificate's key";
     throw new Refusal("bad-signature", `the request is not signed by the ${expected} for this mesh`);
@@ -93,6 +98,7 @@ function checkSubject(
   trust: RequestTrust,
   checks: SignatureChecks,
   memory: RequestMemory | undefined,
+  now: VerifierTime,
 ): { signer: DeviceKey; deviceClass: number; renewed: CertificateFields | undefined } {
   if (request.kind === REQUEST_KIND.enrol) {
     const { enrolment, index } = request;
@@ -101,7 +107,7 @@ function checkSubject(
     return { signer: enrolment.key, deviceClass: enrolment.deviceClass, renewed: undefined };
   }
   const renewed = decodeCertificate(request.certificate);
-  const keys = keysOfCertificate(renewed, trust, undefined);
+  const keys = keysOfCertificate(renewed, trust, now);
   if (renewed.index !== request.index) {
     throw new Refusal(
       "not-listed",

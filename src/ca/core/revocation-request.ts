@@ -22,6 +22,7 @@ import { type RevocationReasonName, revocationReason } from "../../base/statemen
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import { keysOfCertificate } from "../../committee/core/succession.js";
+import { type VerifierTime, verifierTime } from "../../base/statements/verifier-time.js";
 
 export interface DeviceRevocation {
   /** The device's index in the mesh. */
@@ -100,6 +101,8 @@ export function decodeDeviceRevocation(
 /**
  * Verifies that the request comes from the device itself. The caller has to check the channel binding, that a manifest
  * proof belongs to a batch on the ledger, and that expiry and reason are acceptable. Expired certificates are accepted.
+ * @param now decides whether the previous group keys still count: seconds since 1970, undefined for the system's time,
+ * or `"unknown"` if `trust` contains those keys only while they do
  * @throws Refusal
  * @example
  * ```ts
@@ -112,10 +115,11 @@ export function verifyDeviceRevocation(
   encoded: Uint8Array,
   trust: CertificateTrust,
   checks: SignatureChecks,
+  now?: VerifierTime,
 ): DeviceRevocation {
   const signed = decodeDeviceRevocation(encoded);
   const { revocation } = signed;
-  const signer = keyOf(revocation, trust, checks);
+  const signer = keyOf(revocation, trust, checks, verifierTime(now));
   if (!isSignedByDevice(signed, signer, trust.externalAad, checks.device)) {
     throw new Refusal("bad-signature", "the revocation request is not signed by the device to revoke");
   }
@@ -138,7 +142,12 @@ export function expectWithinGrace(certificate: Uint8Array, graceSeconds: number,
   );
 }
 
-function keyOf({ index, subject }: DeviceRevocation, trust: CertificateTrust, checks: SignatureChecks): DeviceKey {
+function keyOf(
+  { index, subject }: DeviceRevocation,
+  trust: CertificateTrust,
+  checks: SignatureChecks,
+  now: VerifierTime,
+): DeviceKey {
   if (!(subject instanceof Uint8Array)) {
     checkManifest({ ...subject, index }, subject);
     return subject.key;
@@ -147,7 +156,7 @@ function keyOf({ index, subject }: DeviceRevocation, trust: CertificateTrust, ch
   if (certificate.index !== index) {
     throw new Refusal("not-listed", `the certificate of device ${certificate.index} cannot revoke device ${index}`);
   }
-  const keys = keysOfCertificate(certificate, trust, undefined);
+  const keys = keysOfCertificate(certificate, trust, now);
   checkCertificateSignature(certificate, { ...trust, keys }, checks);
   return certificate.key;
 }

@@ -17,14 +17,16 @@ import {
   type Certificate,
   type CertificateTrust,
   checkCertificateSignature,
+  checkTrustEnd,
   decodeCertificate,
 } from "./certificate.js";
 import { type HeadTrust, decodeDrlProof, verifyDrlProof } from "./drl.js";
-import { HeadMemory } from "./head-memory.js";
+import { type HeadMemory, expectMemory } from "./head-memory.js";
 import { type ScopeRequirement, checkScope } from "./required-scope.js";
 import { type MessageClaims, type SignedMessage, decodeSignedMessage, messageToSign } from "./signed-message.js";
 import type { Accepted, Refused } from "./verify.js";
 import { checkedGrace } from "./grace.js";
+import { clockTime } from "../../base/statements/verifier-time.js";
 
 /** Default of `maximumAgeSeconds`. */
 export const DEFAULT_MESSAGE_AGE_SECONDS = 86_400;
@@ -35,8 +37,8 @@ export interface MessageVerification extends ScopeRequirement {
   readonly message: Uint8Array;
   /** The audience that the message must have. */
   readonly audience: string;
-  /** Seconds since 1970. */
-  readonly now: number;
+  /** Seconds since 1970; the system's time by default. A verifier without a clock cannot verify messages. */
+  readonly now?: number | undefined;
   /**
    * When the message arrived, by a clock that the verifier trusts, such as that of its queue; `now` by default. Never
    * a time that the sender supplies: a revoked device could name one before its revocation.
@@ -58,11 +60,8 @@ export interface MessageVerification extends ScopeRequirement {
   readonly graceSeconds?: number | undefined;
   /** Refuses a revocation head that is older at the receipt, even if it has not expired or is within the grace. */
   readonly maximumListAgeSeconds?: number | undefined;
-  /**
-   * The verifier's memory of heads, the same as for presentations. Without it, a device is accepted under its own
-   * unexpired proof even if the verifier has seen its revocation.
-   */
-  readonly memory?: HeadMemory | undefined;
+  /** The verifier's memory of heads, the same for all messages and presentations. */
+  readonly memory: HeadMemory;
   readonly checks: SignatureChecks;
 }
 
@@ -79,17 +78,21 @@ export interface AcceptedMessage extends Accepted, MessageClaims {
 /**
  * Verifies a message offline, with three signature checks. Any message gives either its content and signer, or a
  * refusal. Remembers no messages, so replays are accepted: see `replayKey`.
- * @throws SwarmkeepError `bad-time` if `receivedAt` is after `now`, or one of them is not a number
+ * @throws SwarmkeepError `bad-time` if `receivedAt` is after `now`, or one of them is not a time in seconds;
+ * `memory-missing`
  * @example
  * ```ts
- * const expected = { trust, message: signedMessage, audience: "telemetry", scope: "geo:u33", checks };
+ * const memory = new HeadMemory(undefined, () => undefined);
+ * const expected = { trust, message: signedMessage, audience: "telemetry", scope: "geo:u33", memory, checks };
  * verifyMessage({ ...expected, now }).index; // => fields.index
  * verifyMessage({ ...expected, now: now + 6 * 3600, receivedAt: now }).accepted; // => true
  * ```
  */
 export function verifyMessage(request: MessageVerification): AcceptedMessage | Refused {
-  const { now, receivedAt = now } = request;
-  if (!Number.isFinite(now) || !Number.isFinite(receivedAt) || receivedAt > now + CLOCK_SKEW_SECONDS) {
+  expectMemory(request.memory);
+  const now = clockTime(request.now);
+  const { receivedAt = now } = request;
+  if (!Number.isFinite(receivedAt) || receivedAt > now + CLOCK_SKEW_SECONDS) {
     throw new SwarmkeepError(`a message cannot be received at ${when(receivedAt)} and verified at ${when(now)}`, {
       kind: "usage",
       code: "bad-time",
@@ -98,15 +101,22 @@ export function verifyMessage(request: MessageVerification): AcceptedMessage | R
     });
   }
   try {
-    return judge(request, receivedAt);
+    return judge(request, { now, receivedAt });
   } catch (refusal) {
     if (refusal instanceof Refusal) return { accepted: false, refusal };
     throw refusal;
   }
 }
 
-function judge(request: MessageVerification, receivedAt: number): AcceptedMessage {
+interface Times {
+  readonly now: number;
+  readonly receivedAt: number;
+}
+
+function judge(request: MessageVerification, times: Times): AcceptedMessage {
+  const { receivedAt } = times;
   const { trust, checks, maximumAgeSeconds = DEFAULT_MESSAGE_AGE_SECONDS } = request;
+  checkTrustEnd(trust, times.now);
   const message = decodeSignedMessage(request.message);
   const certificate = decodeCertificate(message.certificate);
 
@@ -121,7 +131,7 @@ function judge(request: MessageVerification, receivedAt: number): AcceptedMessag
   checkSigner(message, certificate, request);
   checkCertificateSignature(certificate, { ...trust, keys }, checks);
   checkTime(message, certificate, receivedAt, maximumAgeSeconds);
-  const revocation = checkRevocation(request.drlProof ?? message.drlProof, certificate.index, receivedAt, request);
+  const revocation = checkRevocation(request.drlProof ?? message.drlProof, certificate.index, times, request);
 
   const { algorithm: _algorithm, signature: _signature, payload: _payload, ...fields } = certificate;
   const { content, audience, signedAt, id } = message;
@@ -173,8 +183,8 @@ function checkTime(
 function checkRevocation(
   encoded: Uint8Array | undefined,
   index: number,
-  receivedAt: number,
-  { trust, now, memory, checks, graceSeconds, maximumListAgeSeconds }: MessageVerification,
+  { now, receivedAt }: Times,
+  { trust, memory, checks, graceSeconds, maximumListAgeSeconds }: MessageVerification,
 ): Pick<Accepted, "head" | "grace"> {
   if (encoded === undefined) throw new Refusal("proof-missing", `there is no revocation proof for device ${index}`);
   const proof = decodeDrlProof(encoded);
@@ -187,9 +197,9 @@ function checkRevocation(
     });
   }
   const time = Math.max(receivedAt, Math.min(issued, now));
-  const verifier = { trust, now: time, memory: memory ?? new HeadMemory(undefined, () => undefined), checks };
+  const verifier = { trust, now: time, memory, checks };
   // A head from after `now` shows that the clock is behind, and so is the time of receipt.
-  const lag = Math.max(0, (memory?.mark?.issued ?? now) - now);
+  const lag = Math.max(0, (memory.mark?.issued ?? now) - now);
   const grace = verifyDrlProof(proof, index, {
     ...verifier,
     graceSeconds,

@@ -6,6 +6,7 @@ import {
   type CertificateFields,
   type CertificateTrust,
   checkCertificateSignature,
+  checkTrustEnd,
   checkValidity,
   decodeCertificate,
 } from "./certificate.js";
@@ -18,6 +19,7 @@ import {
   decodeDrlProof,
   knownTime,
   showsListed,
+  timedVerifier,
   verifyDrlProof,
 } from "./drl.js";
 import type { HeadMemory } from "./head-memory.js";
@@ -27,6 +29,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { keysOf } from "../../committee/core/succession.js";
 import type { GraceUsed } from "./grace.js";
+import { type VerifierTime } from "../../base/statements/verifier-time.js";
 
 export interface VerificationRequest extends ScopeRequirement {
   /** A verified trust bundle (`nextBundle`), or the same data from another source. */
@@ -37,10 +40,10 @@ export interface VerificationRequest extends ScopeRequirement {
   /** Expected audience of the answer. Default: the empty text. */
   readonly audience?: string;
   /**
-   * Seconds since 1970; undefined on a device without a clock, which then uses the time of the newest revocation head
-   * or of the committee list, whichever is later.
+   * Seconds since 1970; the system's time by default. A device without a clock passes `"unknown"`, and then uses the
+   * time of the newest revocation head or of the committee list, whichever is later.
    */
-  readonly now: number | undefined;
+  readonly now?: VerifierTime | undefined;
   /**
    * Seconds for which an expired revocation head is still accepted, to survive a chain outage; 0 by default, at most a
    * day. Revocations since that head are not seen. Certificates get no grace.
@@ -68,7 +71,8 @@ export interface Refused {
 
 /**
  * Verifies a presentation with at most three signature checks. Any input gives either the device's data or a refusal.
- * @throws only `bad-grace`, `bad-list-age`, and errors of `memory` when it cannot store a newer head
+ * @throws only `bad-time`, `bad-grace`, `bad-list-age`, `memory-missing`, and errors of `memory` when it cannot store a
+ * newer head
  * @example
  * ```ts
  * const memory = new HeadMemory(undefined, () => undefined);
@@ -86,24 +90,26 @@ export function verifyPresentation(request: VerificationRequest): Accepted | Ref
 }
 
 function judge(request: VerificationRequest): Accepted {
-  const { trust, memory, checks, now, graceSeconds, maximumListAgeSeconds } = request;
+  const verifier = timedVerifier({ ...request, receivedAt: undefined });
+  const { trust, checks } = request;
+  const { now } = verifier;
+  if (now !== "unknown") checkTrustEnd(trust, now);
   const presentation = decodePresentation(request.presentation);
   const certificate = decodeCertificate(presentation.certificate);
   const proof = decodeDrlProof(presentation.drlProof);
   const answer = decodeAnswer(presentation.answer);
 
   checkAddressee(answer, request, presentation.certificate);
-  const time = now ?? Math.max(proof.head.issued, knownTime(request));
+  const time = now === "unknown" ? Math.max(proof.head.issued, knownTime(verifier)) : now;
   const keys = keysOf(certificate.generation, trust, time);
-  if (now !== undefined) checkValidity(certificate, now);
+  if (now !== "unknown") checkValidity(certificate, now);
   checkScope(certificate.scope, request);
-  const verifier = { trust, now, memory, checks, graceSeconds, maximumListAgeSeconds };
   if (showsListed(proof, certificate.index)) refuseListed(proof, certificate.index, verifier);
 
   checkAnswerSignature(answer, certificate.key, trust.externalAad, checks.device);
   checkCertificateSignature(certificate, { ...trust, keys }, checks);
   const grace = verifyDrlProof(proof, certificate.index, verifier);
-  if (now === undefined) checkValidity({ ...certificate, notBefore: 0 }, time);
+  if (now === "unknown") checkValidity({ ...certificate, notBefore: 0 }, time);
 
   const { notBefore, expires, serial, key, scope, generation, index, deviceClass } = certificate;
   const fields = { notBefore, expires, serial, key, scope, generation, index, deviceClass };

@@ -95,7 +95,7 @@ async function expiredKeys({ bundle, root }: TrustOptions): Promise<(OriginTrust
     const { trust } = nextBundle(
       undefined,
       content,
-      { rootFingerprint: parseFingerprint(root, "--root"), now: undefined },
+      { rootFingerprint: parseFingerprint(root, "--root"), now: "unknown" },
       checks,
     );
     return { trust, bls: checks.bls };

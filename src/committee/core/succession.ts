@@ -10,6 +10,7 @@ import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { bytes, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import type { GroupKeys, SwarmSignatures } from "../../base/encoding/signatures.js";
+import { type VerifierTime } from "../../base/statements/verifier-time.js";
 
 /** One link of the chain: the ledger's statement KeySuccession. */
 export interface Succession {
@@ -101,12 +102,12 @@ export function checkGeneration(found: number, trusted: number): void {
 /**
  * The keys that verify a certificate of generation `found`: the newest ones, or the previous ones for
  * `TRANSITION_SECONDS` after a re-key.
- * @param now seconds since 1970; undefined if `trust` contains the previous keys only while they are accepted
+ * @param now if it is unknown, the previous keys count for as long as `trust` contains them
  * @throws Refusal `generation-old` or `generation-unknown`
  */
-export function keysOf(found: number, trust: GenerationTrust, now: number | undefined): GroupKeys {
+export function keysOf(found: number, trust: GenerationTrust, now: VerifierTime): GroupKeys {
   const { former } = trust;
-  if (former?.generation === found && (now === undefined || isInTransition(former, now))) return former.keys;
+  if (former?.generation === found && (now === "unknown" || isInTransition(former, now))) return former.keys;
   checkGeneration(found, trust.generation);
   return trust.keys;
 }
@@ -119,7 +120,7 @@ export function keysOf(found: number, trust: GenerationTrust, now: number | unde
 export function keysOfCertificate(
   certificate: CertificateClaims & { readonly generation: number },
   trust: GenerationTrust,
-  now: number | undefined,
+  now: VerifierTime,
 ): GroupKeys {
   const keys = keysOf(certificate.generation, trust, now);
   if (certificate.generation === trust.former?.generation) trust.former.expectIssued?.(certificate);

@@ -72,7 +72,7 @@ function recoveryIn(
   token: Pins,
   checks: SignatureChecks,
 ): Uint8Array | undefined {
-  const pins = { ...token, now: undefined };
+  const pins = { ...token, now: "unknown" } as const;
   // After this check, all generations from the token's on follow from its keys.
   nextBundle(undefined, offered, pins, checks);
   try {

@@ -33,6 +33,7 @@ import type { MeshOptions } from "./mesh-options.js";
 import { MemberServers } from "../../ca/client/member-servers.js";
 import { RootNews } from "../../ca/client/roots/device-roots.js";
 import { expectFirstRoot, keepRoots } from "../root-file.js";
+import { type VerifierTime } from "../../base/statements/verifier-time.js";
 
 export interface AskingOptions<Part = unknown> extends Pick<GatherOptions<CommitteeMember, Part>, "findInvalid"> {
   /** Seats that are left out. */
@@ -116,7 +117,7 @@ export class Mesh {
     const bundle = await store.bundle();
     if (bundle === undefined) return mesh;
     try {
-      mesh.#last = nextBundle(bundle, bundle, { ...store.provisioning, now: undefined }, options.checks);
+      mesh.#last = nextBundle(bundle, bundle, { ...store.provisioning, now: "unknown" }, options.checks);
     } catch (error) {
       // The bundle was verified before it was stored, so a verification failure means that the file is damaged.
       throw error instanceof Refusal ? damagedFile(store.bundlePath, error) : error;
@@ -201,14 +202,14 @@ export class Mesh {
   async #next(bundle: Uint8Array, recovered?: Uint8Array): Promise<TrustedBundle> {
     const { clock, checkClock, store, checks } = this.#options;
     expectFirstRoot(bundle, store.provisioning.rootFingerprint);
-    const at = (now: number | undefined): TrustedBundle =>
+    const at = (now: VerifierTime): TrustedBundle =>
       nextBundle(this.#last, bundle, { ...store.provisioning, recovered, now }, checks);
     try {
       return at(seconds(clock));
     } catch (error) {
       if (!isAboutTime(error)) throw error;
       // Neither a thief of the root key nor an earlier committee may set the clock, so the rule comes first.
-      const { trust } = at(undefined);
+      const { trust } = at("unknown");
       await checkClock?.(trust);
       return at(seconds(clock));
     }

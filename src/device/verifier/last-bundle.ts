@@ -17,6 +17,7 @@ import { isRecoveryStep } from "../../ca/core/recovery-step.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";
 import { forgetHeads, openHeadMemory } from "../revocation/head-file.js";
 import { readVerifierMarks } from "../compat/verifier-marks.js";
+import { verifierTime } from "../../base/statements/verifier-time.js";
 
 export interface BundleOffer {
   readonly offered: Uint8Array;
@@ -90,8 +91,9 @@ async function decide(
  * Whether a recovery is confirmed while the newest head is dated ahead. The thief can have led the verifier to the
  * recovered keys, so that the confirmation changes no bundle.
  */
-async function hasHeadOfThief({ pins: { recovered, now }, memory }: BundleOffer): Promise<boolean> {
-  if (recovered === undefined || now === undefined) return false;
+async function hasHeadOfThief({ pins, memory }: BundleOffer): Promise<boolean> {
+  const now = verifierTime(pins.now);
+  if (pins.recovered === undefined || now === "unknown") return false;
   // A program may verify at a past time, after which honest heads are dated too.
   return ((await openHeadMemory(memory)).mark?.issued ?? 0) > Math.max(now, Date.now() / 1000) + CLOCK_SKEW_SECONDS;
 }

@@ -11,6 +11,7 @@ import type { HeadMemory } from "../../ca/core/head-memory.js";
 import { loadChecks } from "../open.js";
 import { openHeadMemory, verifierHeadFile } from "../revocation/head-file.js";
 import { storedBundles, takeBundle } from "./last-bundle.js";
+import { type VerifierTime, verifierTime } from "../../base/statements/verifier-time.js";
 
 export interface VerifierOptions {
   /** SHA-256 of the mesh's root certificate, as bytes or hexadecimal digits. Keep it after a replacement of the root. */
@@ -25,8 +26,8 @@ export interface VerifierOptions {
    * else uses the folder: an open memory would store the heads of the old keys again.
    */
   readonly recovered?: Uint8Array | string | undefined;
-  /** Seconds since 1970. Default: the system's clock. */
-  readonly now?: number | undefined;
+  /** Seconds since 1970, or `"unknown"` on a device without a clock. Default: the system's time. */
+  readonly now?: VerifierTime | undefined;
 }
 
 const OPTIONS = ["rootFingerprint", "bundle", "recovered", "now"];
@@ -41,8 +42,8 @@ export interface StoredVerifier {
 /**
  * Opens or creates a verifier's folder, which keeps one mesh's last trust bundle and the revocation heads seen so far.
  * Processes and commands can share the folder. Call it again with each new bundle, and then use only the new result.
- * @throws SwarmkeepError `bad-verifier-option`, `no-bundle`, `root-file-damaged`, `head-file-damaged`, and those of
- * files; Refusal as `nextBundle`, in which case the stored bundle stays
+ * @throws SwarmkeepError `bad-verifier-option`, `bad-time`, `no-bundle`, `root-file-damaged`, `head-file-damaged`, and
+ * those of files; Refusal as `nextBundle`, in which case the stored bundle stays
  * @example
  * ```ts
  * const { rootFingerprint } = provisioning;
@@ -55,10 +56,10 @@ export async function openVerifier(folder: string, options: VerifierOptions): Pr
   // With a misspelt `bundle`, the verifier would silently keep its stored one, and so miss a re-key.
   const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
   if (unknown !== undefined) throw badOption("option", unknown, `only these options: ${OPTIONS.join(", ")}`);
-  const { bundle, now = Math.floor(Date.now() / 1000) } = options;
+  const { bundle } = options;
+  const now = verifierTime(options.now);
   const rootFingerprint = fingerprintOf("rootFingerprint", options.rootFingerprint);
   const recovered = options.recovered === undefined ? undefined : fingerprintOf("recovered", options.recovered);
-  if (!Number.isFinite(now)) throw badOption("now", now, "a time in seconds since 1970");
   if (bundle !== undefined && !(bundle instanceof Uint8Array)) {
     throw badOption("bundle", bundle, "the bundle's bytes as a Uint8Array or Buffer");
   }

@@ -15,6 +15,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
 import { keysOf } from "../../committee/core/succession.js";
 import { compareBytes } from "../../base/crypto/bytes.js";
+import { type VerifierTime, verifierTime } from "../../base/statements/verifier-time.js";
 
 /** A holder of shards. */
 export interface Holder {
@@ -197,7 +198,8 @@ export function decodeShardMap(
 
 /**
  * Returns the map if the committee signed it. The caller has to check its validity period.
- * @param now seconds since 1970, to decide whether a map signed by the previous group keys is still accepted
+ * @param now decides whether a map signed by the previous group keys is still accepted: seconds since 1970, undefined
+ * for the system's time, or `"unknown"` on a device without a clock
  * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown` or `bad-signature`
  * @example
  * ```ts
@@ -209,11 +211,11 @@ export function decodeShardMap(
 export function verifyShardMap(
   encoded: Uint8Array,
   trust: CertificateTrust,
-  now: number | undefined,
+  now: VerifierTime | undefined,
   bls: SwarmSignatures,
 ): ShardMapTerms {
   const { payload, signature, ...terms } = decodeShardMap(encoded);
-  const keys = keysOf(terms.generation, trust, now);
+  const keys = keysOf(terms.generation, trust, verifierTime(now));
   if (!bls.verify(keys.bls, shardMapToSign(trust.externalAad, payload), signature)) {
     throw new Refusal("bad-signature", "the shard map is not signed by the group key of this mesh, chain and contract");
   }

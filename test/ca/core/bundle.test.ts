@@ -251,10 +251,10 @@ describe("trust bundle", () => {
   });
 
   it("is valid while its certificates are", () => {
-    const at = (now: number | undefined) => () => verifyBundle(bundle(), { ...pins, now }, checks);
+    const at = (now: number | "unknown") => () => verifyBundle(bundle(), { ...pins, now }, checks);
     expectRefusal(at(validity.notAfter + 1), "expired");
     expectRefusal(at(validity.notBefore - 61), "not-yet-valid");
-    at(undefined)();
+    at("unknown")();
   });
 
   it("is valid while the root and its certificate for the keys are", async () => {

@@ -255,7 +255,7 @@ describe("head of the revocation list", () => {
   it("uses the newest revocation head as a lower bound of the time on a device without a clock", () => {
     const seen = memory({ number: 5, issued: NOW });
     const verifyBlind = (encoded: Uint8Array): unknown =>
-      verifyDrlHead(decodeDrlProof(encoded), trust, undefined, seen, checks);
+      verifyDrlHead(decodeDrlProof(encoded), trust, "unknown", seen, checks);
     expectRefusal(() => verifyBlind(listProof({ ...small, head: { expires: NOW } })), "head-stale");
     verifyBlind(listProof({ ...small, head: { issued: NOW + 50_000, expires: NOW + 51_000 } }));
     expect(seen.lowerBound(undefined)).to.equal(NOW + 50_000);

@@ -13,7 +13,7 @@ describe("a verifier's grace period", () => {
   });
 
   it("counts as used from the second in which the head expires", () => {
-    for (const now of [undefined, 99]) expect(graceUsed(100, now, 60)).to.equal(undefined);
+    expect(graceUsed(100, 99, 60)).to.equal(undefined);
     expect(graceUsed(100, 100, 60)).to.deep.equal({ expiredSeconds: 0, limitSeconds: 60 });
   });
 });

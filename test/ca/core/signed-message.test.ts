@@ -37,6 +37,7 @@ import {
   signedMessage,
   trust,
 } from "./fixtures.js";
+import { HeadMemory } from "../../../src/ca/core/head-memory.js";
 
 const HOUR = 3_600;
 const INDEX = 70_000;
@@ -50,7 +51,17 @@ function proofAt(issued: number, state: keyof typeof trees = "clear", head: Part
 }
 
 function verify(message: Uint8Array, changes: Partial<MessageVerification> = {}) {
-  return verifyMessage({ trust, message, audience: "telemetry", scope: "geo:u33", now: NOW, checks, ...changes });
+  const memory = new HeadMemory(undefined, () => undefined);
+  return verifyMessage({
+    trust,
+    message,
+    audience: "telemetry",
+    scope: "geo:u33",
+    now: NOW,
+    memory,
+    checks,
+    ...changes,
+  });
 }
 
 function verdict(message: Uint8Array, changes: Partial<MessageVerification> = {}): string {
@@ -236,7 +247,7 @@ describe("a signed message", () => {
   });
 
   it("throws if the verifier passes a time in milliseconds or one that is not a number", () => {
-    for (const times of [{ receivedAt: 1_000 * NOW }, { receivedAt: NaN }, { now: NaN }, { now: undefined as never }]) {
+    for (const times of [{ receivedAt: 1_000 * NOW }, { receivedAt: NaN }, { now: NaN }, { now: "unknown" as never }]) {
       expect(() => verify(message, times))
         .to.throw()
         .with.property("code", "bad-time");

@@ -159,8 +159,8 @@ describe("the chain of generations", () => {
       verifyDrlHead(endless, trust, over - 1, memory(), checks);
       expectRefusal(() => verifyDrlHead(endless, trust, over, memory(), checks), "bad-signature");
       // Without a clock, the head's own expiry has to be earlier.
-      expectRefusal(() => verifyDrlHead(endless, trust, undefined, memory(), checks), "bad-signature");
-      verifyDrlHead(headOf(first, SINCE, { expires: over - 1 }), trust, undefined, memory(), checks);
+      expectRefusal(() => verifyDrlHead(endless, trust, "unknown", memory(), checks), "bad-signature");
+      verifyDrlHead(headOf(first, SINCE, { expires: over - 1 }), trust, "unknown", memory(), checks);
     });
 
     it("are older than those of the next keys by their time, even if a stolen key signed one with a large number", async () => {

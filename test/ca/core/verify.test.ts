@@ -170,24 +170,24 @@ describe("presentation", () => {
 
   it("takes the time from the newest revocation head if the verifier has no clock", async () => {
     const presentation = await present();
-    expect(verify(presentation, { now: undefined }).accepted).to.equal(true);
+    expect(verify(presentation, { now: "unknown" }).accepted).to.equal(true);
     const memory = new HeadMemory({ number: 5, issued: NOW + 900 }, () => {});
-    expectRefused(presentation, "head-stale", { now: undefined, memory });
+    expectRefused(presentation, "head-stale", { now: "unknown", memory });
     const late = listProof({ head: { issued: NOW + 3_000, expires: NOW + 4_000 } });
-    expectRefused(await present({ drlProof: late }), "expired", { now: undefined });
+    expectRefused(await present({ drlProof: late }), "expired", { now: "unknown" });
   });
 
   it("judges a certificate without a clock by the newest head, not by an older one that it comes with", async () => {
     const memory = new HeadMemory(undefined, () => {});
     const newer = listProof({ head: { number: 1_000_001, issued: NOW + 100 } });
-    expect(verify(await present({ drlProof: newer }), { now: undefined, memory }).accepted).to.equal(true);
-    expect(verify(await present(), { now: undefined, memory }).accepted).to.equal(true);
-    expectRefused(await present({ certificate: issue({ expires: NOW }) }), "expired", { now: undefined, memory });
+    expect(verify(await present({ drlProof: newer }), { now: "unknown", memory }).accepted).to.equal(true);
+    expect(verify(await present(), { now: "unknown", memory }).accepted).to.equal(true);
+    expectRefused(await present({ certificate: issue({ expires: NOW }) }), "expired", { now: "unknown", memory });
   });
 
   it("takes the time from the committee list if the verifier has no clock and no later head", async () => {
     const { head } = decodeDrlProof(drlProof);
-    const at = (issued: number): Changes => ({ now: undefined, trust: { ...trust, committee: { issued } } });
+    const at = (issued: number): Changes => ({ now: "unknown", trust: { ...trust, committee: { issued } } });
     expect(verify(await present(), at(head.expires - 1)).accepted).to.equal(true);
     expectRefused(await present(), "head-stale", at(head.expires));
     expectRefused(await present({ certificate: issue({ expires: NOW }) }), "expired", at(NOW));
@@ -199,7 +199,7 @@ describe("presentation", () => {
     const keys = { ...trust.keys, ed25519: seed("next key") };
     const rekeyed = { ...trust, generation: trust.generation + 1, keys, former };
     const at = (issued: number) => ({
-      now: undefined,
+      now: "unknown" as const,
       graceSeconds: 86_400,
       trust: { ...rekeyed, committee: { issued } },
     });
@@ -216,10 +216,9 @@ describe("presentation", () => {
     expectRefusal(() => verifyDrlProof(decodeDrlProof(stolen.drlProof), index, verifier), "bad-signature");
   });
 
-  it("refuses a presentation if the verifier's time is not a number", async () => {
-    expectRefused(await present(), "not-yet-valid", { now: NaN });
+  it("refuses a presentation if the time in the verifier's memory is not a number", async () => {
     const lost = new HeadMemory({ number: 5, issued: NaN }, () => {});
-    expectRefused(await present(), "head-stale", { now: undefined, memory: lost });
+    expectRefused(await present(), "head-stale", { now: "unknown", memory: lost });
   });
 
   it("refuses a presentation whose parts are malformed or of another type", async () => {

@@ -14,7 +14,7 @@ export const TOKEN_SECONDS = 600;
 
 export function listedToken(mesh: TestMesh, secret: DeviceSecret = keySecret()): JoinToken {
   const own = mesh.provision(secret, { validators: mesh.validators.map(({ endpoint }) => endpoint) });
-  const { generation, keys, former } = nextBundle(undefined, mesh.bundle, { ...own, now: undefined }, checks).trust;
+  const { generation, keys, former } = nextBundle(undefined, mesh.bundle, { ...own, now: "unknown" }, checks).trust;
   const provisioning = { ...own, groupKeys: { generation, keys, ...(former && { former }) } };
   return { serialNumber: "SN-1", issued: Math.floor(mesh.clock.now() / 1000), code: null, provisioning };
 }

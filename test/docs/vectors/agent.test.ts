@@ -56,7 +56,7 @@ describe("the vectors, in the agent", () => {
   it("times", async () => {
     for (const steps of TIMES) {
       const { name, bundle, rootFingerprint, nonce, clock, isAgreed, clockAfter } = steps[0] as TimeStep;
-      const trust = verifyBundle(bundle, { rootFingerprint, now: undefined }, checks);
+      const trust = verifyBundle(bundle, { rootFingerprint, now: "unknown" }, checks);
       mock.restoreAll();
       mock.method(crypto, "getRandomValues", () => nonce);
       // The monotonic clock stands at 0, except while a request is sent.

@@ -18,7 +18,7 @@ import { NOBLE } from "./noble.js";
 
 /** Returns what the ledger of a mesh with this valid bundle would show. */
 function ledgerOf({ bundle, rootFingerprint }: BundleCase): Trust {
-  const mesh = verifyBundle(bundle, { rootFingerprint, now: undefined }, NOBLE);
+  const mesh = verifyBundle(bundle, { rootFingerprint, now: "unknown" }, NOBLE);
   const generations = mesh.generations.toReversed().map(({ generation, keys, link }) => ({
     generation,
     bls: bytesToHex(keys.bls),

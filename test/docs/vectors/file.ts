@@ -269,7 +269,7 @@ export function pinsOf({ chainId, now, laterRoot, groupKeys, recovered, ...step 
     registry: registry ?? undefined,
     revocationList: revocationList ?? undefined,
     chainId: BigInt(chainId),
-    now: now ?? undefined,
+    now: now ?? "unknown",
     laterRoot: laterRoot ?? undefined,
     groupKeys: groupKeys === null ? undefined : { ...keysOf(groupKeys), former },
     recovered: recovered ?? undefined,

@@ -46,7 +46,7 @@ const trusts = new Map<string, MeshTrust>();
 /** Returns what a device knows from its token and its bundle. */
 function opened({ token: text, bundle, seat }: Pick<IssuanceCase, "token" | "bundle" | "seat">) {
   const [token, id] = [decodeJoinToken(text), bundle.join()];
-  const trust = trusts.get(id) ?? nextBundle(undefined, bundle, { ...token.provisioning, now: undefined }, NOBLE).trust;
+  const trust = trusts.get(id) ?? nextBundle(undefined, bundle, { ...token.provisioning, now: "unknown" }, NOBLE).trust;
   trusts.set(id, trust);
   return { token, trust, member: trust.committee?.members.find((one) => one.seat === seat) as CommitteeMember };
 }

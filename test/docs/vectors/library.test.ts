@@ -53,7 +53,7 @@ for (const [backend, checks] of Object.entries(BACKENDS)) {
     function trustOf({ bundle, rootFingerprint, meshId }: Omit<BundleCase, "now">): MeshTrust {
       const name = bundle.join();
       if (!trusted.has(name))
-        trusted.set(name, verifyBundle(bundle, { rootFingerprint, meshId, now: undefined }, checks));
+        trusted.set(name, verifyBundle(bundle, { rootFingerprint, meshId, now: "unknown" }, checks));
       return trusted.get(name) as MeshTrust;
     }
 
@@ -67,7 +67,7 @@ for (const [backend, checks] of Object.entries(BACKENDS)) {
 
     it("bundles", () =>
       expectResults(BUNDLES, ({ name, bundle, rootFingerprint, meshId, now, generation }) => {
-        const trust = verifyBundle(bundle, { rootFingerprint, meshId, now: now ?? undefined }, checks);
+        const trust = verifyBundle(bundle, { rootFingerprint, meshId, now: now ?? "unknown" }, checks);
         if (generation !== undefined) expect(trust.generation, name).to.equal(generation);
         return "accepted";
       }));
@@ -100,7 +100,7 @@ for (const [backend, checks] of Object.entries(BACKENDS)) {
         }
         const state = { trust: trustOf(one), memory: restarts ? open() : running, checks };
         if ("message" in one) return resultOf(verifyMessage({ ...one, ...state, drlProof: one.proof ?? undefined }));
-        return resultOf(verifyPresentation({ ...one, ...state, now: one.now ?? undefined }));
+        return resultOf(verifyPresentation({ ...one, ...state, now: one.now ?? "unknown" }));
       };
     }
 

@@ -42,7 +42,7 @@ describe("the vectors of devices' X.509 certificates", () => {
   after(removeScratchFolders);
 
   it("have their results in the library", () => {
-    const trust = verifyBundle(USUAL.bundle, { ...USUAL, now: undefined }, NOBLE);
+    const trust = verifyBundle(USUAL.bundle, { ...USUAL, now: "unknown" }, NOBLE);
     return expectResults(X509_DEVICES, ({ certificate, now, index, scope }) => {
       const device = verifyDeviceCertificate(judgedCertificate(certificate), trust, now, NOBLE.device);
       expect(device).to.include({ index, scope });

@@ -110,7 +110,7 @@ export class Observer {
     const { issued, expires } = proof.head;
     const name = `${issued} ${from} ${bytesToHex(proof.word)}`;
     if (this.#seen.has(name)) return proof.head;
-    verifyDrlHead(proof, this.#trust, undefined, new HeadMemory(undefined, () => undefined), checks);
+    verifyDrlHead(proof, this.#trust, "unknown", new HeadMemory(undefined, () => undefined), checks);
     this.#seen.add(name);
     const revoked = Array.from({ length: WORD_BITS }, (_, bit) => from + bit).filter((_, bit) =>
       isListed(proof.word, bit),

@@ -15,6 +15,7 @@ import type { X509Certificate } from "./x509.js";
 import { describeName, isWithinName } from "./x509-directory-names.js";
 import { CLIENT_AUTH, EXTENDED_KEY_USAGE, SERVER_AUTH } from "./x509-extensions.js";
 import { isWithin } from "./x509-names.js";
+import { clockTime } from "../../statements/verifier-time.js";
 
 /** The host names and IP addresses in the members' endpoints. */
 export interface MemberHosts {
@@ -181,16 +182,16 @@ function timeProblem({ notBefore, notAfter }: Limits, now: number): string | und
 
 /**
  * Checks whether TLS software accepts a mesh under this root, after `verifyRootCertificate`.
- * @param now seconds since 1970
+ * @param now seconds since 1970, or undefined for the system's time
  * @throws Refusal `wrong-kind` with the problem; `malformed`
  * @example
  * ```ts
  * expectUsableRoot(verifyRootCertificate(root, checks.device), now); // => undefined
  * ```
  */
-export function expectUsableRoot(root: X509Certificate, now: number): void {
+export function expectUsableRoot(root: X509Certificate, now?: number): void {
   const problem =
-    timeProblem(root, now) ?? purposesProblem(root) ?? namesProblem(readConstraints(root.nameConstraints));
+    timeProblem(root, clockTime(now)) ?? purposesProblem(root) ?? namesProblem(readConstraints(root.nameConstraints));
   if (problem === undefined) return;
   throw new Refusal("wrong-kind", problem, {
     field: "root",

@@ -40,6 +40,7 @@ import {
 } from "../../../base/encoding/x509/x509-extensions.js";
 import { when } from "../../../base/statements/time.js";
 import { type GraceUsed, checkedGrace, graceUsed } from "../grace.js";
+import { clockTime } from "../../../base/statements/verifier-time.js";
 
 /** Maximum length of a list in bytes. */
 export const MAXIMUM_CRL_LENGTH = 1 << 26;
@@ -314,7 +315,7 @@ export function readListExtensions(encoded: Uint8Array, field: string, further?:
  * Verifies the authority, validity and signature of a list. The entries are not read here, since there may be millions
  * of them and they are untrusted before the signature is verified: use `decodeCrl`.
  * @param groupKey Ed25519, 32 bytes
- * @param now seconds since 1970
+ * @param now seconds since 1970, or undefined for the system's time
  * @param graceSeconds for which an expired list is accepted, at most a day; the result then has `grace`
  * @throws Refusal `malformed`, `wrong-kind`, `wrong-mesh`, `head-stale`, `head-future` or `bad-signature`
  * @example
@@ -325,27 +326,28 @@ export function readListExtensions(encoded: Uint8Array, field: string, further?:
 export function verifyCrl(
   encoded: Uint8Array,
   { authority, groupKey }: { readonly authority: MeshAuthority; readonly groupKey: Uint8Array },
-  now: number,
+  now: number | undefined,
   signatures: DeviceSignatures,
   graceSeconds = 0,
 ): Omit<RevocationListFile, "entries"> & { readonly grace?: GraceUsed } {
+  const time = clockTime(now);
   const { encodedEntries: _, ...list } = readCrlFrame(encoded);
   if (list.authority.label !== authority.label) {
     throw new Refusal("wrong-mesh", "the revocation list belongs to another mesh", { field: "crl.issuer" });
   }
-  if (!(now < list.nextUpdate + checkedGrace(graceSeconds))) {
+  if (!(time < list.nextUpdate + checkedGrace(graceSeconds))) {
     throw new Refusal(
       "head-stale",
-      `the revocation list expired at ${when(list.nextUpdate)}, and the current time is ${when(now)}`,
+      `the revocation list expired at ${when(list.nextUpdate)}, and the current time is ${when(time)}`,
     );
   }
-  if (!(list.thisUpdate <= now + CLOCK_SKEW_SECONDS)) {
+  if (!(list.thisUpdate <= time + CLOCK_SKEW_SECONDS)) {
     throw new Refusal(
       "head-future",
-      `the revocation list was issued at ${when(list.thisUpdate)}, but the current time is ${when(now)}`,
+      `the revocation list was issued at ${when(list.thisUpdate)}, but the current time is ${when(time)}`,
     );
   }
   checkSignedBySwarm(list, groupKey, signatures, "revocation list");
-  const grace = graceUsed(list.nextUpdate, now, graceSeconds);
+  const grace = graceUsed(list.nextUpdate, time, graceSeconds);
   return grace === undefined ? list : { ...list, grace };
 }

@@ -13,7 +13,7 @@ import { CLOCK_SKEW_SECONDS, KEY_TYPE } from "../../../base/statements/cose.js";
 import { isScope } from "../../../base/statements/scope.js";
 import { TAG } from "../../../base/statements/tags.js";
 import { MAXIMUM_OWN_NAMES, NAME_SUFFIX, X509_OID } from "../../../base/statements/x509.js";
-import { type CertificateFields, checkValidity } from "../certificate.js";
+import { type CertificateTrust, type CertificateFields, checkTrustEnd, checkValidity } from "../certificate.js";
 import type { CertifiedKey } from "../../../base/encoding/certified-key.js";
 import { DER, type DerReader, der, derOid, derSequence, readSequence } from "../../../base/encoding/der.js";
 import { Refusal, malformed } from "../../../base/encoding/refusal.js";
@@ -54,6 +54,7 @@ import {
   meshName,
 } from "../../../base/encoding/x509/x509-names.js";
 import type { MemberHosts } from "../../../base/encoding/x509/x509-root-use.js";
+import { clockTime } from "../../../base/statements/verifier-time.js";
 
 const DEVICE = derOid(X509_OID.device);
 const MEMBER = derOid(X509_OID.member);
@@ -204,7 +205,7 @@ export interface X509Trust extends GenerationTrust {
 /**
  * Decodes a device's certificate and verifies mesh, generation, validity and signature. The caller has to check
  * revocation, and possession of the key, which TLS proves.
- * @param now seconds since 1970
+ * @param now seconds since 1970, or undefined for the system's time
  * @throws Refusal
  * @example
  * ```ts
@@ -213,11 +214,13 @@ export interface X509Trust extends GenerationTrust {
  */
 export function verifyDeviceCertificate(
   encoded: Uint8Array,
-  trust: X509Trust,
-  now: number,
+  trust: X509Trust & Pick<CertificateTrust, "validity">,
+  now: number | undefined,
   signatures: DeviceSignatures,
 ): DeviceCertificate {
-  return trusted(decodeDeviceCertificate(encoded), trust, now, signatures);
+  const time = clockTime(now);
+  checkTrustEnd(trust, time);
+  return trusted(decodeDeviceCertificate(encoded), trust, time, signatures);
 }
 
 // ---- Members -------------------------------------------------------------------------------------------------------
@@ -316,6 +319,7 @@ export function decodeMemberCertificate(encoded: Uint8Array): MemberCertificate 
 
 /**
  * Decodes a member's certificate and verifies its mesh, generation, validity and signature.
+ * @param now seconds since 1970, or undefined for the system's time
  * @throws Refusal
  * @example
  * ```ts
@@ -325,7 +329,7 @@ export function decodeMemberCertificate(encoded: Uint8Array): MemberCertificate 
 export function verifyMemberCertificate(
   encoded: Uint8Array,
   trust: X509Trust,
-  now: number,
+  now: number | undefined,
   signatures: DeviceSignatures,
 ): MemberCertificate {
   return trusted(decodeMemberCertificate(encoded), trust, now, signatures);
@@ -334,7 +338,9 @@ export function verifyMemberCertificate(
 // ---- Both ----------------------------------------------------------------------------------------------------------
 
 /**
- * Returns the decoded certificate if mesh, generation, validity and signature are correct. @throws Refusal
+ * Returns the decoded certificate if mesh, generation, validity and signature are correct.
+ * @param now seconds since 1970, or undefined for the system's time
+ * @throws Refusal
  * @example
  * ```ts
  * trusted(decodeDeviceCertificate(deviceCertificate), trust, now, checks.device).index; // => fields.index
@@ -343,17 +349,18 @@ export function verifyMemberCertificate(
 export function trusted<Certificate extends DeviceCertificate | MemberCertificate>(
   certificate: Certificate,
   trust: X509Trust,
-  now: number,
+  now: number | undefined,
   signatures: DeviceSignatures,
 ): Certificate {
+  const time = clockTime(now);
   const { x509, authority, generation } = certificate;
   if (authority.label !== meshLabel(trust.meshId)) {
     throw new Refusal("wrong-mesh", `the certificate belongs to mesh ${authority.label}`, {
       field: "certificate.issuer",
     });
   }
-  const keys = keysOf(generation, trust, now);
-  checkValidity(certificate, now);
+  const keys = keysOf(generation, trust, time);
+  checkValidity(certificate, time);
   checkSignedBySwarm(x509, keys.ed25519, signatures, "certificate");
   return certificate;
 }

@@ -43,7 +43,7 @@ export function requesterOf(
   const isSigned = (): boolean => {
     if (!equalBytes(request.channelBinding, channel.binding)) return false;
     if (request.kind === REQUEST_KIND.enrol) expectRegistered(request.enrolment, device);
-    checkRequest(signed, trust, checks);
+    checkRequest(signed, trust, checks, undefined, "unknown");
     return true;
   };
   const { index } = request;

@@ -177,7 +177,7 @@ function byRegistrar(
 
 function byDevice(options: RevokingOptions, encoded: Uint8Array, binding: Uint8Array): Asked {
   const { projection } = options.signingStatus.inOffice();
-  const asked = verifyDeviceRevocation(encoded, trustOf(options), options.checks);
+  const asked = verifyDeviceRevocation(encoded, trustOf(options), options.checks, "unknown");
   const { index, reason, expiry, channelBinding, subject } = asked;
   expectSameChannel(channelBinding, binding);
   const device = registeredDevice(projection, index);
