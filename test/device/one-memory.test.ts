@@ -108,6 +108,43 @@ describe("a device's memory of heads", () => {
     expect(await verdicts()).to.deep.equal(REFUSED);
   });
 
+  it("a newer proof ends a hold in the agent's CRL, but not the revocation of a certificate", async () => {
+    for (const [isHold, expected] of [
+      [true, "accepted"],
+      [false, "revoked"],
+    ] as const) {
+      // The CRL is dated by the mesh's clock, and the proof has to be later.
+      const seconds = Math.floor(tls.mesh.clock.now() / 1_000) - start + (isHold ? 5 : 10);
+      serve(seconds - 1, neighbour);
+      if (isHold) tls.mesh.held.add(neighbour);
+      await withAgent(device, (agent) => agent.crl()).finally(() => tls.mesh.held.clear());
+      serve(seconds);
+      expect(await verdict("drl", "proof", "--device", `${neighbour}`, "--out", file("newer"))).to.equal("accepted");
+      const proof = ["--proof", file("newer")];
+      expect(await verdict("cert", "verify", file("certificate"), ...proof)).to.equal(expected);
+      expect(await verdict("message", "verify", file("message"), ...EXPECTED, ...proof)).to.equal(expected);
+    }
+  });
+
+  it("a verifying command accepts nothing if an option is empty, or names a file that is missing or damaged", async () => {
+    await writeFile(file("empty"), "");
+    await writeFile(file("damaged"), "damaged");
+    const wrong = [
+      ...["--scope", "--root", "--validator", "--grace", "--max-list-age"].map((option) => [option, ""]),
+      ...["--bundle", "--proof", "--memory"].flatMap((option) =>
+        ["", file("empty"), file("damaged"), folder, file("missing/file")].map((path) => [option, path]),
+      ),
+    ];
+    for (const words of wrong) expect(await verdicts(...words), words.join(" ")).not.to.include("accepted");
+    const required = { "--challenge": hex(CHALLENGE), "--audience": "gate", "--scope": "geo:u33" };
+    for (const omitted of Object.keys(required)) {
+      const rest = Object.entries(required).filter(([option]) => option !== omitted);
+      expect(await verdict("cert", "verify", file("presentation"), ...rest.flat())).not.to.equal("accepted");
+    }
+    expect(await verdict("cert", "verify", file("certificate"))).to.equal("option-missing");
+    expect(await verdicts()).to.deep.equal(ACCEPTED);
+  });
+
   it("keeps the newer proof if a validator lags behind", async () => {
     await withAgent(device, async (agent) => {
       serve(40);

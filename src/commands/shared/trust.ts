@@ -15,7 +15,7 @@ import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
 import { hasDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decodeText } from "../../base/statements/text.js";
-import { type CommandContext, parseHex, readInput, warnAfterSuccess } from "../../terminal/command.js";
+import { type CommandContext, parseHex, readInput } from "../../terminal/command.js";
 import { takeBundle } from "../../device/verifier/last-bundle.js";
 import { commandMemory, memoryPath } from "./verifier-memory.js";
 import { decodeFile } from "./wrong-file.js";
@@ -81,7 +81,7 @@ export async function commandTrust(
     });
   }
   const isStored = pinned !== undefined && (options.bundle ?? options.validator) === undefined;
-  const offered = isStored ? pinned.bundle : await bundleFrom(context, options, device?.bundle);
+  const offered = isStored ? pinned.bundle : await bundleFrom(options, device?.bundle);
   const { meshId } = newestFactsIn(offered);
   const own = device && isOfMesh(device, rootFingerprint, meshId) ? device : undefined;
   // A later root in --root may also be later than the delivery's.
@@ -120,11 +120,7 @@ function isOfMesh({ provisioning, bundle }: DeviceFiles, root: Uint8Array, meshI
 }
 
 /** @param stored the device's bundle */
-async function bundleFrom(
-  context: CommandContext,
-  options: TrustOptions,
-  stored: Uint8Array | undefined,
-): Promise<Uint8Array> {
+async function bundleFrom(options: TrustOptions, stored: Uint8Array | undefined): Promise<Uint8Array> {
   if (options.bundle !== undefined) {
     const content = await readObject(options.bundle);
     const advice = "Give --bundle the mesh's trust bundle, which `swarmkeep drl proof` writes to --bundle-out.";
@@ -136,12 +132,12 @@ async function bundleFrom(
       return await fetchFromAny(options.validator, WHOLE_BUNDLE, (body) => (newestFactsIn(body), body));
     } catch (cause) {
       if (stored === undefined || !(cause instanceof SwarmkeepError)) throw cause;
-      const message = `${cause.message}; the device's own trust bundle is used`;
-      const advice = "Check the address in --validator, or leave that option out.";
-      warnAfterSuccess(
-        context,
-        new SwarmkeepError(message, { kind: "network", code: "no-bundle-found", advice, cause }),
-      );
+      throw new SwarmkeepError(`no validator in --validator supplied a trust bundle: ${cause.message}`, {
+        kind: "network",
+        code: "no-bundle-found",
+        advice: "Check the address in --validator, or leave that option out to use the device's own bundle.",
+        cause,
+      });
     }
   }
   if (stored !== undefined) return stored;

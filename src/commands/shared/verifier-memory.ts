@@ -10,7 +10,7 @@ import type { HeadMemory } from "../../ca/core/head-memory.js";
 import type { Accepted } from "../../ca/core/verify.js";
 import { decodeCrl } from "../../ca/core/x509/x509-crl.js";
 import { storedCrl } from "../../device/revocation/stored-crl.js";
-import { joinHeadMemories, verifierHeadFile } from "../../device/revocation/head-file.js";
+import { checkedMemoryPath, joinHeadMemories, verifierHeadFile } from "../../device/revocation/head-file.js";
 import { HEAD_FILE, readDeviceFiles } from "../../device/store.js";
 import type { CommandContext } from "../../terminal/command.js";
 
@@ -27,7 +27,7 @@ export async function memoryPath(
   options: MemoryOptions,
   { meshId }: Pick<MeshTrust, "meshId">,
 ): Promise<string> {
-  if (options.memory !== undefined) return options.memory;
+  if (options.memory !== undefined) return checkedMemoryPath(options.memory);
   const folder = context.dataFolder("verifier");
   await makeFolder(folder);
   return join(folder, verifierHeadFile(meshId));
@@ -53,11 +53,11 @@ export async function commandMemory(
 }
 
 /**
- * Refuses a certificate that the CRL in the device's folder lists, unless its proof is newer. A CRL has serials and not
- * words, so the memory of heads cannot hold it.
+ * Refuses a certificate that the CRL in the device's folder lists. A newer proof ends only a hold, since proofs do not
+ * show the revocation of a single certificate. A CRL has serials and not words, so the memory of heads cannot hold it.
  * @param head that of the accepted proof
  * @param receivedAt a revocation after this time does not count
- * @throws Refusal `head-rollback`
+ * @throws Refusal `head-rollback` or `revoked`
  */
 export async function checkStoredCrl(
   context: CommandContext,
@@ -67,10 +67,15 @@ export async function checkStoredCrl(
 ): Promise<void> {
   const device = await deviceFolder(context, trust);
   if (device === undefined) return;
-  const stored = await storedCrl({ folder: { file: (name) => join(device, name) } }, head.issued);
+  const stored = await storedCrl({ folder: { file: (name) => join(device, name) } });
   if (stored === undefined) return;
-  const { number, entries } = decodeCrl(stored);
-  if (!entries.some((entry) => equalBytes(entry.serial, serial) && entry.revoked <= receivedAt)) return;
+  const { number, thisUpdate, entries } = decodeCrl(stored);
+  const entry = entries.find((one) => equalBytes(one.serial, serial) && one.revoked <= receivedAt);
+  if (entry === undefined) return;
+  if (thisUpdate < head.issued) {
+    if (entry.reason === "certificateHold") return;
+    throw new Refusal("revoked", `CRL ${number}, which was seen before, lists this certificate of device ${index}`);
+  }
   throw new Refusal(
     "head-rollback",
     `head ${head.number} is older than CRL ${number}, which was seen before, and device ${index} has been revoked or held since`,

@@ -44,7 +44,7 @@ const MARK = v.object({
 /**
  * Opens a `HeadMemory` that is persisted in the file at `path` and the folder `${path}.d`. Processes that open the same
  * path share one memory.
- * @throws SwarmkeepError `head-file-damaged`, and those of files; so does a verification that uses the memory
+ * @throws SwarmkeepError `memory-missing`, `head-file-damaged`, and those of files; so does a verification that uses the memory
  * @example
  * ```ts
  * const memory = await openHeadMemory(`${folder}/head.json`);
@@ -95,6 +95,16 @@ export function forgetHeads(path: string): void {
   new MarkFiles(path).clear();
 }
 
+/** @throws SwarmkeepError `memory-missing` for an empty path, such as that of an unset variable */
+export function checkedMemoryPath(path: string): string {
+  if (typeof path === "string" && path !== "") return path;
+  throw new SwarmkeepError("the memory of revocation heads has no path", {
+    kind: "usage",
+    code: "memory-missing",
+    advice: "Give --memory, or openHeadMemory, the path of a file.",
+  });
+}
+
 /** Returns the name of a mesh's memory in the folder of a verifier. Older versions also used it in a device's. */
 export function verifierHeadFile(meshId: Uint8Array): string {
   return `heads-${bytesToHex(meshId.subarray(0, 8))}.json`;
@@ -113,7 +123,7 @@ class MarkFiles {
   #reported: HeadMark | undefined;
 
   constructor(path: string) {
-    this.#path = path;
+    this.#path = checkedMemoryPath(path);
     this.#folder = `${path}.d`;
   }
 

@@ -6,6 +6,7 @@ import { expect } from "chai";
 
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { EXIT } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { PASSPHRASE, type TestDevice, makeDevice } from "../../device/device-fixture.js";
 import { type TlsMesh, startTlsMesh } from "../../device/tls-mesh.js";
@@ -66,10 +67,10 @@ describe("a verifying command with --validator in a device's folder", () => {
     expect(await run(`drl show --bundle ${bundle}`)).to.include({ code: 0, stderr: "" });
   });
 
-  it("warns and takes the device's bundle if the validator does not answer", async () => {
+  it("a verifying command accepts nothing if the named validator does not answer", async () => {
     await tls.servers[3]?.close(0);
     const { code, stderr } = await run(`cert verify ${file} --no-revocation`);
-    expect(code, stderr).to.equal(0);
-    expect(stderr).to.contain("warning: ").and.contain("the device's own trust bundle is used");
+    expect(code, stderr).to.equal(EXIT.network);
+    expect(stderr).to.contain("leave that option out to use the device's own bundle");
   });
 });
