@@ -14,7 +14,7 @@ sk_status sk_own_certificate(const sk_device *device, sk_compact *own) {
 
 sk_status sk_check_begin(sk_check *check, sk_device *device, uint64_t now_ms, const sk_policy *policy) {
   SK_TRY(check_ready(device));
-  if (policy == NULL || policy->grace_seconds > SK_DAY_SECONDS) return SK_BAD_CALL;
+  if (policy->grace_seconds > SK_DAY_SECONDS) return SK_BAD_CALL;
   if (policy->scope != NULL && !sk_is_scope(sk_string(policy->scope))) return SK_BAD_CALL;
   device->now_ms = now_ms;
   *check = (sk_check){.device = device, .now = sk_now(device), .grace = policy->grace_seconds};

@@ -29,7 +29,7 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { keysOf } from "../../committee/core/succession.js";
 import type { GraceUsed } from "./grace.js";
-import { type VerifierTime } from "../../base/statements/verifier-time.js";
+import type { VerifierTime } from "../../base/statements/verifier-time.js";
 
 export interface VerificationRequest extends ScopeRequirement {
   /** A verified trust bundle (`nextBundle`), or the same data from another source. */

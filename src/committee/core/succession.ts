@@ -10,7 +10,7 @@ import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { bytes, tuple, uint } from "../../base/encoding/reader.js";
 import { Refusal, malformed } from "../../base/encoding/refusal.js";
 import type { GroupKeys, SwarmSignatures } from "../../base/encoding/signatures.js";
-import { type VerifierTime } from "../../base/statements/verifier-time.js";
+import type { VerifierTime } from "../../base/statements/verifier-time.js";
 
 /** One link of the chain: the ledger's statement KeySuccession. */
 export interface Succession {

@@ -33,7 +33,7 @@ import type { MeshOptions } from "./mesh-options.js";
 import { MemberServers } from "../../ca/client/member-servers.js";
 import { RootNews } from "../../ca/client/roots/device-roots.js";
 import { expectFirstRoot, keepRoots } from "../root-file.js";
-import { type VerifierTime } from "../../base/statements/verifier-time.js";
+import type { VerifierTime } from "../../base/statements/verifier-time.js";
 
 export interface AskingOptions<Part = unknown> extends Pick<GatherOptions<CommitteeMember, Part>, "findInvalid"> {
   /** Seats that are left out. */

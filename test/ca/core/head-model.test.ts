@@ -19,6 +19,7 @@ import { verifyMessage } from "../../../src/ca/core/verify-message.js";
 import { verifyPresentation } from "../../../src/ca/core/verify.js";
 import { IS_LONG_RUN } from "../../long-run.js";
 import { NOW, checks, drlTree, ed25519Holder, externalAad, issue, seed, trust } from "./fixtures.js";
+import type { VerifierTime } from "../../../src/base/statements/verifier-time.js";
 
 const LIFETIME = 600;
 /** Two devices in each of three words, of which the first two are siblings in the tree. */
@@ -155,7 +156,8 @@ class World {
     const [challenge, certificate] = [seed("challenge"), certificates.get(index) as Uint8Array];
     const drlProof = this.#proof(index, state);
     const presentation = await makePresentation({ certificate, drlProof, challenge, externalAad, ...holder });
-    const setting = { trust: this.#trust, scope: "geo:u33", now: this.#now, memory: this.#memory, checks: unsigned };
+    const now: VerifierTime = this.#now ?? "unknown";
+    const setting = { trust: this.#trust, scope: "geo:u33", now, memory: this.#memory, checks: unsigned };
     const { accepted } = verifyPresentation({ ...setting, presentation, challenge });
     const newest = this.#newest ?? state;
     if ((this.#now ?? newest.head.issued) >= state.head.expires) return this.#expect("expired is refused", !accepted);

@@ -232,7 +232,7 @@ describe("the checks of swarmkeep/verify", () => {
   });
 
   it("nextBundle does not start afresh from a last bundle of another type", () => {
-    const bundle = calls.nextBundle?.values.bundle as Uint8Array;
+    const bundle = calls["nextBundle"]?.values["bundle"] as Uint8Array;
     for (const last of [bundle.slice().buffer, fixtures.hex(bundle), [...bundle], { bundle }, "", NaN]) {
       expect(outcome("nextBundle", { last })).to.equal("malformed");
     }

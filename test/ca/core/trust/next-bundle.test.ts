@@ -37,7 +37,8 @@ describe("the next trust bundle", () => {
   it("keeps a transition period until it is over", async () => {
     await mesh.rekey();
     const [last, stripped] = [await mesh.bundle(), changed(await mesh.bundle(), { successions: undefined })];
-    for (const now of [NOW, undefined]) expect(next(last, stripped, { now }).trust.former?.generation).to.equal(1);
+    for (const now of [NOW, "unknown"] as const)
+      expect(next(last, stripped, { now }).trust.former?.generation).to.equal(1);
     expect(next(last, stripped, { now: NOW + TRANSITION_SECONDS }).isNew).to.equal(true);
   });
 
