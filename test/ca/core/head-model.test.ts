@@ -127,7 +127,7 @@ class World {
   #showHead(state: State): void {
     try {
       const signed = { head: state.head, algorithm: COSE_ALG.eddsa, signature };
-      verifyDrlHead(signed, this.#trust, this.#now, this.#memory, unsigned);
+      verifyDrlHead(signed, this.#trust, this.#now ?? "unknown", this.#memory, unsigned);
       this.#seen.push({ state });
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;

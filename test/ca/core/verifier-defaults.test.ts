@@ -49,6 +49,14 @@ async function validCalls(): Promise<Record<string, Call>> {
   const root = await fixtures.makeRoot();
   const rootCertificate = verify.decodeX509Certificate(root, "root");
   const cross = await fixtures.makeCrossCertificate(root);
+  const crossCertificate = verify.decodeX509Certificate(cross, "cross");
+  const seat = { seat: 1, account: meshId.slice(12), endpoint: "", tlsPin: meshId, scope: "" };
+  const members = [{ ...seat, blsKey: trust.keys.bls, ed25519Key: trust.keys.ed25519 }];
+  const listed = verify.committeeListPayload({ generation: 1, epoch: 1, tick: 1, issued: now, members });
+  const committeeList = verify.encodeCommitteeList(
+    listed,
+    fixtures.groupSign(verify.COSE_ALG.bls, verify.committeeListToSign(externalAad, listed)),
+  );
   const bundle = verify.encodeBundle({ root, crossCertificates: [cross], committeeList: undefined });
   const pins = { rootFingerprint: sha256(root), now };
   const authority = verify.meshAuthority(fixtures.facts);
@@ -107,10 +115,16 @@ async function validCalls(): Promise<Record<string, Call>> {
     verifyRootCertificate: { values: { root, signatures } },
     expectUsableRoot: { values: { rootCertificate, now } },
     verifyCrossCertificate: { values: { cross, rootCertificate, signatures } },
-    isIssuedBy: { values: { cross: verify.decodeX509Certificate(cross, "cross"), rootCertificate, signatures } },
+    isIssuedBy: { values: { crossCertificate, rootCertificate, signatures } },
     verifyDeviceCertificate: { values: { leaf, trust, now, signatures } },
     verifyMemberCertificate: { values: { member, trust, now, signatures } },
     trusted: { values: { leaf: verify.decodeDeviceCertificate(leaf), trust, now, signatures } },
+    checkSignedBySwarm: {
+      values: { leaf: verify.decodeDeviceCertificate(leaf).x509, key: issuer.groupKey, signatures },
+    },
+    isSignedByDevice: { values: { renewal, key: device.key, externalAad, signatures } },
+    verifyAuthority: { values: { own: fixtures.signX509(verify.authorityToSign(cross)), cross, signatures } },
+    verifyCommitteeList: { values: { committeeList, trust, bls } },
     verifyCrl: { values: { crl, issuer, now, signatures } },
     verifyCandidacy: { values: { candidacy, trust, now, checks } },
     verifyDeviceRevocation: { values: { revocation, rekeyed, checks, now }, worksWithoutClock },
