@@ -29,7 +29,7 @@ import {
   rootHolder,
   seed,
 } from "../../ca/core/fixtures.js";
-import { type Outcome, expectSentence } from "../../cli/command-line.js";
+import { EXIT, type Outcome, expectSentence } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { withLog } from "../../contracts/attestation-log-fixture.js";
 import { type Served, serve } from "../../ledger/support/serve.js";
@@ -40,6 +40,7 @@ describe("attest verify", () => {
   let folder: string;
   let pinned: string;
   let served: Served;
+  let isLedgerDown = false;
   let made: Awaited<ReturnType<typeof withLog>>;
   const file = (name: string): string => join(folder, name);
   const [device, policy, log] = [() => "--device=7", () => `--policy=${file("policy")}`, () => `--log=${file("mesh")}`];
@@ -72,7 +73,10 @@ describe("attest verify", () => {
     pinned = hex(sha256(root));
     made = await withLog(await network.create());
     const { mesh } = made;
-    served = await serve(mesh.on.provider);
+    served = await serve({
+      request: (call) =>
+        isLedgerDown ? Promise.reject(new Error("the node is broken")) : mesh.on.provider.request(call),
+    });
     const place = { chainId: mesh.chainId, meshId: getBytes(mesh.meshId), anchor: await mesh.anchor.getAddress() };
     const ledger = { ...TEST_MESH, ...place, deployedBlock: 0, rpc: [served.url], ownNode: true };
     await writeMeshFile(file("mesh"), { ...ledger, attestationLog: await made.log.getAddress() });
@@ -119,5 +123,7 @@ describe("attest verify", () => {
     // The last check, since this log has no batch.
     expectSentence(await verify({}, device(), log()), "refused", "not-logged");
     expectSentence(await verify({}, device(), `--log=${file("mesh without log")}`), "usage", "no-attestation-log");
+    isLedgerDown = true;
+    expect(await verify({}, device(), policy(), log())).to.include({ code: EXIT.network, stdout: "" });
   });
 });

@@ -130,6 +130,11 @@ describe("a one-time signature against the mesh", () => {
     const [anchor, attestationLog] = [await mesh.anchor.getAddress(), await log.getAddress()];
     const on = { anchor, attestationLog, provider: connection.ethers.provider };
     await expectFailure(verifyDeviceSignature(first, DIGEST, on, { fleetId: 1 }), "on-hold");
+    const served = await serve(mesh.on.provider);
+    const place = { chainId: mesh.chainId, meshId: getBytes(mesh.meshId), anchor, attestationLog };
+    const file = { ...TEST_MESH, ...place, deployedBlock: 0, rpc: [served.url], ownNode: true };
+    const byFile = verifyDeviceSignature(first, DIGEST, { anchor, provider: on.provider, file }, { fleetId: 1 });
+    await expectFailure(byFile, "on-hold").finally(() => served.close());
   });
 
   it("is refused under the versions from which its device is excluded, also after a later limit", async () => {
