@@ -155,7 +155,7 @@ describe("a backend that drives the registrar", () => {
     expect(replaced.provisioning).to.equal(await readFile(firstBoot, "utf8"));
     expect([revoked.revoked, added.fleet]).to.deep.equal([[own.base + 2], own.fleet]);
     expect((await thief(`POST ${at}/release`, { devices: [`index:${own.base + 2}`] })).outcome).to.equal("409 revoked");
-    await registrar.command("fleet token revoke thief");
+    await registrar.command("fleet token revoke thief --yes");
     expect((await thief(`GET ${at}/devices`)).outcome).to.equal("401 bad-token");
   });
 
