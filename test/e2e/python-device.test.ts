@@ -35,7 +35,7 @@ describe("a device in Python", () => {
   it("reads, signs and refuses the examples of the protocol", async () => {
     const { code, stderr } = await python("-m", "unittest", "test_device");
     expect(code, stderr).to.equal(0);
-    expect(stderr).to.match(/Ran 12 tests/);
+    expect(stderr).to.match(/Ran 15 tests/);
   });
 
   describe("in a mesh", () => {
