@@ -4,7 +4,7 @@ import { type Command, Option } from "commander";
 import * as v from "../base/encoding/schema.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { quotedText } from "../base/statements/text.js";
-import { when } from "../base/statements/time.js";
+import { parseTime, when } from "../base/statements/time.js";
 import type { ChangeRequest } from "../chain/change-request.js";
 import { openNodeFolder } from "../chain/node-folder.js";
 import { type Progress, approveChange, approveReplacement } from "../chain/operation.js";
@@ -130,8 +130,8 @@ async function nodeIn(member: string): Promise<ChainNode> {
 /** Accepts no relative time, since each operator would approve another one. */
 function parseForkTime(text: string): number | null {
   if (text === "never") return null;
-  const time = Date.parse(text) / 1000;
-  if (Number.isInteger(time) && when(time) === text) return time;
+  const time = parseTime(text);
+  if (time !== undefined && when(time) === text) return time;
   throw new SwarmkeepError(`${quotedText(text)} is not a time in UTC`, {
     kind: "usage",
     code: "bad-time",

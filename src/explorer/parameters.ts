@@ -5,6 +5,7 @@
 import type { Database } from "./database.js";
 import type { ListFilter, Source } from "./lines.js";
 import { newest, textOf } from "./records.js";
+import { parseTime } from "../base/statements/time.js";
 
 export interface Parameter {
   /** The parameter's description, such as "number of the fleet". */
@@ -22,7 +23,6 @@ export type Parameters = Readonly<Record<string, Parameter>>;
 
 export const MAXIMUM_LENGTH = 300;
 const NUMBER = /^\d{1,15}$/;
-const TIME = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2})?(Z|[+-]\d{2}:\d{2}))?$/;
 const SECONDS = /^\d{1,12}$/;
 
 export function wholeNumber(
@@ -59,7 +59,7 @@ function time(about: string): Parameter {
   return {
     about,
     wanted: "a time like 2026-12-22 or 2026-12-22T08:00Z",
-    accepts: (value) => SECONDS.test(value) || (TIME.test(value) && !Number.isNaN(Date.parse(value))),
+    accepts: (value) => SECONDS.test(value) || parseTime(value) !== undefined,
   };
 }
 
@@ -68,7 +68,7 @@ function time(about: string): Parameter {
  * @param value accepted by `time`
  */
 export function secondsOf(value: string): number {
-  return SECONDS.test(value) ? Number(value) : Date.parse(value) / 1000;
+  return parseTime(value) ?? Number(value);
 }
 
 /** Takes an example from the newest event with a name. */

@@ -3,7 +3,7 @@
  */
 import { HttpError } from "../../base/net/error-body.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
-import { when } from "../../base/statements/time.js";
+import { parseTime, when } from "../../base/statements/time.js";
 import type { JsonObject } from "./jws.js";
 
 const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/i;
@@ -45,10 +45,10 @@ export function validityIn(payload: JsonObject, now: number, latestEnd: () => nu
 function timeIn(payload: JsonObject, field: keyof Validity): number | undefined {
   const value = payload[field];
   if (value === undefined || value === null || value === "") return undefined;
-  const time = typeof value === "string" && RFC_3339.test(value) ? Date.parse(value) : Number.NaN;
-  if (Number.isNaN(time))
+  const time = typeof value === "string" && RFC_3339.test(value) ? parseTime(value.toUpperCase()) : undefined;
+  if (time === undefined)
     throw badValidity(`${field} is ${JSON.stringify(value).slice(0, 40)}, which is not a time of RFC 3339`);
-  return Math.floor(time / 1000);
+  return time;
 }
 
 function badValidity(problem: string): HttpError {

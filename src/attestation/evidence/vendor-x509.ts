@@ -14,6 +14,7 @@ import { malformed } from "../../base/encoding/refusal.js";
 import { EXTENSION, MAXIMUM_X509_LENGTH } from "../../base/encoding/x509/x509-frame.js";
 import { EvidenceError } from "./errors.js";
 import { type Hash, type SignatureForm, supportedKey } from "./keys.js";
+import { parseTime } from "../../base/statements/time.js";
 
 export interface VendorCertificate {
   readonly encoded: Uint8Array;
@@ -85,8 +86,8 @@ export function readVendorTime(reader: DerReader): number {
   const text = String.fromCharCode(...reader.content(isShort ? DER.utcTime : DER.generalizedTime).subarray(0, 16));
   const century = isShort ? (text < "5" ? "20" : "19") : "";
   const parts = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(century + text)?.slice(1) ?? [];
-  const seconds = Date.parse(`${parts.slice(0, 3).join("-")}T${parts.slice(3).join(":")}Z`) / 1_000;
-  if (Number.isNaN(seconds)) throw reader.problem(`has ${JSON.stringify(text)} instead of a time`);
+  const seconds = parseTime(`${parts.slice(0, 3).join("-")}T${parts.slice(3).join(":")}Z`);
+  if (seconds === undefined) throw reader.problem(`has ${JSON.stringify(text)} instead of a time`);
   return seconds;
 }
 

@@ -1,4 +1,5 @@
 /** Decodes text files as saved by editors, shells and spreadsheets. */
+import { parseTime } from "./time.js";
 
 type Encoding = "utf-8" | "utf-16le" | "utf-16be";
 
@@ -57,14 +58,13 @@ export function wholeNumber(value: unknown): bigint | undefined {
 }
 
 const LATEST = 253_402_300_799;
-const DATE = /^[0-9]{4}-[0-9]{2}-[0-9]{2}(T[0-9]{2}:[0-9]{2}(:[0-9]{2})?(Z|[+-][0-9]{2}:[0-9]{2}))?$/;
 
 /**
  * Parses a positive number of seconds since 1970, or a date (ISO 8601, start of the day in UTC); undefined for any
  * other value.
  */
 export function secondsOf(value: unknown): number | undefined {
-  const isDate = typeof value === "string" && DATE.test(value.trim());
-  const seconds = isDate ? Date.parse(value.trim()) / 1_000 : Number(wholeNumber(value) ?? 0);
+  const time = typeof value === "string" ? parseTime(value.trim()) : undefined;
+  const seconds = time ?? Number(wholeNumber(value) ?? 0);
   return seconds > 0 && seconds <= LATEST ? seconds : undefined;
 }

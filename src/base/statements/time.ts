@@ -1,4 +1,20 @@
-/** Formats times for people. */
+/** Reads and formats times for people. */
+
+const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:T(\d\d:\d\d)(?:(:\d\d)(?:\.\d+)?)?(Z|[+-]\d\d:\d\d))?$/;
+
+/**
+ * Parses a date (the start of that day in UTC) or a time with its zone, in ISO 8601, and drops fractions of a second.
+ * Does without `Temporal`, since this file also runs in browsers.
+ * @returns seconds since 1970; undefined for any other text, and for a day or time that does not exist
+ */
+export function parseTime(text: string): number | undefined {
+  const [, day, minute = "00:00", second = ":00", zone = "Z"] = ISO_TIME.exec(text) ?? [];
+  const local = `${day}T${minute}${second}`;
+  // `Date.parse` reads 30 February as a day in March, and 24:00 as the next day.
+  const exists = when(Date.parse(`${local}Z`) / 1_000) === `${local}Z`;
+  const seconds = Date.parse(local + zone) / 1_000;
+  return exists && !Number.isNaN(seconds) ? seconds : undefined;
+}
 
 /** Formats seconds since 1970 in UTC (ISO 8601); values that are not valid times are returned as numbers. */
 export function when(seconds: number): string {

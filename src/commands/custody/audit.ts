@@ -8,7 +8,7 @@ import { type KeyAudit, auditKey } from "../../custody/client/audit.js";
 import { storedRecord } from "../../custody/client/custody-keys.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseDuration } from "../../base/runtime/option-values.js";
-import { when } from "../../base/statements/time.js";
+import { parseTime, when } from "../../base/statements/time.js";
 import { action, alignColumns } from "../../terminal/command.js";
 import { usingKey } from "./access.js";
 
@@ -82,8 +82,8 @@ function problemsOf({ findings, anchor }: KeyAudit): string[] {
 /** @throws SwarmkeepError `bad-time`, `bad-duration` */
 function parseSince(text: string): number {
   if (!/^\d{4}-/.test(text)) return Math.floor(Date.now() / 1_000) - parseDuration(text, "--since");
-  const time = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d)?Z)?$/.test(text) ? Date.parse(text) : Number.NaN;
-  if (!Number.isNaN(time)) return time / 1_000;
+  const time = parseTime(text);
+  if (time !== undefined) return time;
   throw new SwarmkeepError(`--since must be a date in UTC or a duration, not ${JSON.stringify(text.slice(0, 80))}`, {
     kind: "usage",
     code: "bad-time",

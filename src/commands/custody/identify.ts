@@ -12,6 +12,7 @@ import { KEYS_ROLE, openKeys } from "../../custody/client/key-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { action, parseHex } from "../../terminal/command.js";
 import { missing } from "../shared/options.js";
+import { parseTime } from "../../base/statements/time.js";
 
 interface IdentifyOptions {
   readonly tlsFolder?: string;
@@ -65,8 +66,8 @@ export function registerIdentify(group: Command): void {
 
 /** Seconds since 1970. @throws SwarmkeepError `bad-time` */
 function parseDate(text: string): number {
-  const time = /^\d{4}-\d\d-\d\d$/.test(text) ? Date.parse(text) : Number.NaN;
-  if (!Number.isNaN(time)) return time / 1_000;
+  const time = /^\d{4}-\d\d-\d\d$/.test(text) ? parseTime(text) : undefined;
+  if (time !== undefined) return time;
   throw new SwarmkeepError(`--until must be a date, not ${JSON.stringify(text.slice(0, 80))}`, {
     kind: "usage",
     code: "bad-time",
