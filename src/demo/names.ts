@@ -20,7 +20,7 @@ export async function nameDevices(batch: BatchFolder, names: readonly string[]):
   for (let position = 0; position < count; position++) {
     writer.add(["", "", names[position] ?? `sensor-${base + position}`]);
   }
-  await writeIfAbsent(batch.file(INVENTORY_FILE), writer.finish([]));
+  await writeIfAbsent(batch.file(INVENTORY_FILE), writer.finish([], []));
 }
 
 /**

@@ -15,9 +15,6 @@ import {
   SERIALS,
 } from "../ca/core/names/device-page.js";
 import type { RightsBesideHosts } from "../ca/core/names/name-grants.js";
-import { certaintyOf, isSameHeading } from "./inventory/headings.js";
-import type { InventoryDevice } from "./inventory/inventory.js";
-import { LABELS } from "./inventory/labels.js";
 import { badSerials } from "./serial-numbers.js";
 
 /** The settings whose values come from a template: text with headings of the inventory in braces. */
@@ -54,7 +51,7 @@ function badHosts(problem: string): SwarmkeepError {
     kind: "usage",
     code: "bad-host-name",
     advice:
-      "Choose another column or pattern with `swarmkeep fleet host-names`, or correct the inventory with `swarmkeep fleet add --update ...` or `swarmkeep fleet inventory`.",
+      "Choose another column or pattern with `swarmkeep fleet host-names`, or correct the inventory with `swarmkeep fleet add --update ...` or `swarmkeep fleet inventory`. Every list needs the column, but its cells may be empty.",
   });
 }
 
@@ -63,12 +60,13 @@ export function badCells(problem: string): SwarmkeepError {
     kind: "usage",
     code: "bad-profile-cell",
     advice:
-      "Correct the cell, or the column's heading in the profile. For registered devices, store cells with `swarmkeep fleet add --update ...` or `swarmkeep fleet inventory`.",
+      "Correct the cell, or the column's heading in the profile, where serial, mac and name fit every list. For registered devices, store cells with `swarmkeep fleet add --update ...` or `swarmkeep fleet inventory`.",
   });
 }
 
 /** Returns the text by which a table of cells names its columns; undefined without any. */
 export const cellsPattern = (columns: readonly string[]): string | undefined => columns.join("\t") || undefined;
+export const columnsIn = (pattern: string | undefined): string[] => pattern?.split("\t") ?? [];
 
 const HOSTS = { needs: "listed-names", isRequired: false, bad: badHosts, until: ownNameUntil } as const;
 
@@ -124,30 +122,3 @@ export const SETTINGS: Readonly<Record<SettingName, Setting>> = {
     keyOf: (value) => value,
   },
 };
-
-export type DeviceCells = Pick<InventoryDevice, "index" | "serial" | "mac" | "name" | "columns">;
-
-export function cellOf(device: DeviceCells, heading: string): string | undefined {
-  if (heading === "index") return String(device.index);
-  const column = Object.keys(device.columns).find((one) => isSameHeading(one, heading));
-  // Serial number, MAC address and name are stored without their original headings, so match them by meaning.
-  const label = column === undefined ? LABELS.find((one) => certaintyOf(one, heading) > 0) : undefined;
-  return (column === undefined ? label && device[label] : device.columns[column]) || undefined;
-}
-
-/** Fills in a template for a device, or describes the value that the device lacks. */
-export function filled(template: string, device: InventoryDevice): { text: string } | { lack: string } {
-  let missing: string | undefined;
-  const text = template.replace(
-    /\{([^{}]+)\}/g,
-    (_, heading: string) => cellOf(device, heading) ?? (missing ??= heading),
-  );
-  if (missing === undefined) return { text };
-  return { lack: `device ${device.index} has no value for ${quotedText(missing)}, only for ${headingsOf(device)}` };
-}
-
-/** Lists the headings under which a device has a cell. */
-export function headingsOf(device: DeviceCells): string {
-  const headings = Object.keys(device.columns).filter((one) => device.columns[one]);
-  return ["index", ...LABELS.filter((one) => device[one]), ...headings].map((one) => quotedText(one)).join(", ");
-}

@@ -9,13 +9,16 @@ import { ownNameUntil, patternName, patternValue } from "../ca/core/names/device
 import type { RightsBesideHosts } from "../ca/core/names/name-grants.js";
 import { applyProfile } from "../ca/core/profiles/device-profile.js";
 import { type CertificateProfile, columnsOf } from "../ca/core/profiles/profile.js";
+import { withLabelColumns } from "./compat/label-headings.js";
+import { filled, hasColumn, headingsIn } from "./device-columns.js";
 import { type Inventory, type InventoryDevice, openInventory } from "./inventory/inventory.js";
 import { FORMER_NAME } from "./inventory/labels.js";
+import { cleanCell } from "./inventory/list-source.js";
 import { cellProblem, cellsOf, pageValueOf } from "./profiles/device-cells.js";
 import { notedProfile } from "./profiles/noted-profile.js";
 import type { IsRevoked } from "./revocation.js";
 import { type SerialNumbers, type ValueSource, fleetsWithValues } from "./serial-file.js";
-import { SETTINGS, type SettingName, TEMPLATED, cellsPattern, filled } from "./setting-kinds.js";
+import { SETTINGS, type SettingName, TEMPLATED, cellsPattern, columnsIn } from "./setting-kinds.js";
 import { type Conflict, SettingTable } from "./setting-table.js";
 
 export interface CellsChoice {
@@ -88,7 +91,9 @@ async function openSettings(folder: string, { fleetId, choices = {} }: SettingsR
       const table = await SettingTable.open(folder, SETTINGS[name], fleetId);
       const { pattern, hostPatterns, inventoryFrom, removed } = table.stored;
       const choice = name === "serialNumbers" || name === "profileCells" ? undefined : choices[name];
-      const source = { pattern: (choice ?? pattern) || undefined, hostPatterns, inventoryFrom, removed };
+      // The stored template keeps its spelling, and so its values.
+      const chosen = typeof choice === "string" && choice !== pattern ? cleanCell(choice) : choice;
+      const source = { pattern: (chosen ?? pattern) || undefined, hostPatterns, inventoryFrom, removed };
       const plan = { table, source, until: Infinity, areFormerNames: false };
       return [name, plan] as const;
     }),
@@ -229,10 +234,14 @@ class Planner {
       return;
     }
     const { setting } = table;
-    const result = filled(pattern, device);
+    const headings = headingsIn(pattern);
+    const result = filled(pattern, withLabelColumns(device, headings, headingsIn(table.stored.pattern)));
     if ("lack" in result) {
-      if (!setting.isRequired) table.set(index, "");
-      return this.#note(name, index, result.lack, setting.isRequired, !setting.isRequired);
+      // Batches without the headings of their labels were accepted without the column.
+      const lacksColumn = device.labelHeadings !== undefined && !headings.every((one) => hasColumn(device, one));
+      const isFatal = setting.isRequired || lacksColumn;
+      if (!isFatal) table.set(index, "");
+      return this.#note(name, index, result.lack, isFatal, !isFatal);
     }
     this.#found.add(name);
     const rights = await (this.#rights ??= this.#inputs.rights());
@@ -245,11 +254,13 @@ class Planner {
   }
 
   /** A cell is sent also without a grant: validators leave its part out until the grant exists. */
-  async #planCells(device: InventoryDevice, profile: CertificateProfile | undefined): Promise<void> {
-    const [plan, { index }, choice] = [this.#settings.profileCells, device, this.#request.choices?.profileCells];
-    const columns = plan.source.pattern?.split("\t");
-    if (columns === undefined) return plan.table.valueOf(index) === undefined ? undefined : plan.table.set(index, "");
-    const cells = cellsOf(profile === undefined ? columns : columnsOf(profile), device);
+  async #planCells(listed: InventoryDevice, profile: CertificateProfile | undefined): Promise<void> {
+    const [plan, { index }, choice] = [this.#settings.profileCells, listed, this.#request.choices?.profileCells];
+    const columns = columnsIn(plan.source.pattern);
+    if (columns.length === 0) return plan.table.valueOf(index) === undefined ? undefined : plan.table.set(index, "");
+    const own = profile === undefined ? columns : columnsOf(profile);
+    const device = withLabelColumns(listed, [...columns, ...own], columnsIn(plan.table.stored.pattern));
+    const cells = cellsOf(own, device);
     plan.table.set(index, pageValueOf(cellsOf(columns, device)) || pageValueOf(cells));
     if (profile === undefined) return;
     const rights = await (this.#rights ??= this.#inputs.rights());

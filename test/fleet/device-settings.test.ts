@@ -38,7 +38,7 @@ import { provisionBatch } from "../../src/fleet/factory.js";
 import { saveInventory } from "../../src/fleet/inventory/stored-rows.js";
 import { InventoryWriter } from "../../src/fleet/inventory/inventory-file.js";
 import { MAXIMUM_ADDITIONS, storeChange, storeSerials, storedSerials } from "../../src/fleet/serial-file.js";
-import { FORMER_NAME } from "../../src/fleet/inventory/labels.js";
+import { FORMER_NAME, type LabelHeadings } from "../../src/fleet/inventory/labels.js";
 import type { SettingChoices } from "../../src/fleet/settings-plan.js";
 import { settingWarnings } from "../../src/registrar/settings.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
@@ -63,10 +63,10 @@ const ACCOUNTS = [1, 2, 3, 4].map((seat) => toBeHex(seat, 20));
 const { key } = ed25519Holder("settings");
 
 /** @param rows `serial,name,Host,IP` */
-function inventoryOf(rows: readonly string[], headings = ["Host", "IP"]): Uint8Array {
+function inventoryOf(rows: readonly string[], headings = ["Host", "IP"], labels?: LabelHeadings): Uint8Array {
   const writer = new InventoryWriter();
   for (const [serial = "", ...others] of rows.map((row) => row.split(","))) writer.add([serial, "", ...others]);
-  return writer.finish(headings);
+  return writer.finish(headings, labels);
 }
 
 /** A registrar's folder, and a committee whose first member keeps the pages that it gets. */
@@ -132,7 +132,12 @@ class Site {
   }
 
   /** Checks, registers and names a batch, whose name is its first index. */
-  async append(rows: readonly string[], fleetId = 1, headings?: string[]): Promise<SettingsReport> {
+  async append(
+    rows: readonly string[],
+    fleetId = 1,
+    headings?: string[],
+    labels?: LabelHeadings,
+  ): Promise<SettingsReport> {
     const base = this.#base;
     this.#base += 256;
     const batch = await provisionBatch(join(this.path, "batches", String(base)), {
@@ -146,7 +151,7 @@ class Site {
       validators: [],
       accounts: [],
       deliveries: 0,
-      inventory: inventoryOf(rows, headings),
+      inventory: inventoryOf(rows, headings, labels),
     } as never);
     const request = { fleetId, batch: String(base) };
     await checkDeviceSettings(this.#context, request);
@@ -366,6 +371,45 @@ describe("the settings of a fleet's devices", () => {
       }
     }
     expect((await errorOf(site.update({ addresses: "{Adress}" }))).message).to.contain('no value for "Adress"');
+  });
+
+  it("a pattern takes a label only under the heading that its list had, or under the label's own word", async () => {
+    const site = new Site(await scratchFolder());
+    await site.append(["S-1,pump"], 1, [], ["Modem serial", "", "Label"]);
+    for (const pattern of ["{Device ID}", "{Serial number}", "{Hostname}", "{serial}-{Asset tag}"])
+      expect(await codeOf(site.update({ commonNames: pattern })), pattern).to.equal("bad-common-name");
+    await site.update({ commonNames: "{modem serial}-{Label}-{serial}-{name}-{index}" });
+    expect(site.values(COMMON_NAMES)).to.equal("0=S-1-pump-S-1-pump-0");
+    expect(await codeOf(site.append(["S-2,fan"], 1, [], ["Serial number", "", "Label"]))).to.equal("bad-common-name");
+  });
+
+  it("a list without the column of host names is refused, and one with an empty cell is not", async () => {
+    const [site, labels] = [new Site(await scratchFolder()), ["Serial", "", "Name"]];
+    await site.append(["S-1,,a.example.test"], 1, ["Hostname"], labels);
+    await site.update({ dnsNames: "{Hostname}" });
+    await site.append(["S-2,,"], 1, ["Hostname"], labels);
+    expect(await codeOf(site.append(["S-3,c.example.test"], 1, [], labels))).to.equal("bad-host-name");
+    expect(site.values(DNS_NAMES)).to.equal("0=a.example.test");
+  });
+
+  it("a batch without the headings of its labels keeps its names, and no new pattern guesses at it", async () => {
+    const site = new Site(await scratchFolder());
+    await site.append(["S-1,pump"], 1, [], ["Device ID", "", "Label"]);
+    await site.update({ commonNames: "{Device ID}-{Label}" });
+    await saveInventory(await openBatchFolder(join(site.path, "batches", "0")), inventoryOf(["S-1,pump"], []));
+    for (const choices of [undefined, { commonNames: "{Device ID}-{Label}" }])
+      expect((await site.update(choices)).problems).to.deep.equal([]);
+    expect(site.values(COMMON_NAMES)).to.equal("0=S-1-pump");
+    expect(await codeOf(site.update({ commonNames: "{Asset tag}" }))).to.equal("bad-common-name");
+    await site.update({ commonNames: "m-{Serial number}" });
+    expect(site.values(COMMON_NAMES)).to.equal("0=m-S-1");
+  });
+
+  it("the constants of a pattern are normalised as cells are", async () => {
+    const site = new Site(await scratchFolder());
+    await site.append(["S-1"]);
+    await site.update({ commonNames: " \u212aiosk-{serial}\u00a0" });
+    expect(site.values(COMMON_NAMES)).to.equal("0=Kiosk-S-1");
   });
 
   it("follows a changed inventory, in which devices may exchange or lose their values", async () => {

@@ -29,6 +29,7 @@ import {
 import { warn } from "./named-devices.js";
 import { settingsContext } from "../../registrar/settings.js";
 import { reportSettings } from "./settings-report.js";
+import { expectNeededColumns } from "../../fleet/needed-columns.js";
 
 const MATCHES = {
   key: "by their keys",
@@ -85,6 +86,7 @@ async function inventory(
     const list = await during("reading the list", (report) =>
       matchInventory(registrar.folder.path, batch, source, { ...reading, onProgress: (share) => report("", share) }),
     );
+    if (registered) await expectNeededColumns(registrar.folder.path, registered.fleetId, list.reading);
     const { matchedBy, changes, changedCells, warnings } = list;
     for (const warning of warnings) warn(context, warning);
     if (isStored) await saveInventory(batch, list.inventory);

@@ -6,7 +6,7 @@ import { type BatchFolder, batchNames, openBatchFolder } from "../batch-folder.j
 import { storedSerials } from "../serial-file.js";
 import { NONE } from "./columns.js";
 import { type Differences, compareList } from "./comparison.js";
-import { type ListOptions, readDeviceList } from "./device-list.js";
+import { type ListOptions, labelHeadingsOf, readDeviceList } from "./device-list.js";
 import { ROLES } from "./headings.js";
 import { EXAMPLES, type ImportedList, badInventory } from "./import.js";
 import { type InventoryRow, InventoryWriter } from "./inventory-file.js";
@@ -58,7 +58,13 @@ export async function matchInventory(
     (path) => `${String(path)} is damaged, so the list was not compared with all its rows`,
   );
   const differences = { changes, changedCells, changedDevices, warnings: [...unread, ...warnings] };
-  return { reading, examples, matchedBy, inventory: writer.finish(reading.kept), ...differences };
+  return {
+    reading,
+    examples,
+    matchedBy,
+    inventory: writer.finish(reading.kept, labelHeadingsOf(reading)),
+    ...differences,
+  };
 }
 
 /** Unlike `openInventory`, this reads no inventory file. */

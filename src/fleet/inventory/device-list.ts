@@ -11,7 +11,7 @@ import { type ColumnUse, DeviceTable, type ListedDevice } from "./device-table.j
 import { rateAsDevices } from "./heading-row.js";
 import type { Role } from "./headings.js";
 import { type FoundKey, ROUNDED } from "./key-cell.js";
-import { LABEL_NAMES, comparable } from "./labels.js";
+import { LABELS, LABEL_NAMES, comparable, type LabelHeadings } from "./labels.js";
 import { type ListFormat, type RowOptions, readRows } from "./list-rows.js";
 import { ListProblem, type ListSource, MAXIMUM_LIST, type Row, SPLIT } from "./list-source.js";
 import { NumbersByValue } from "./packed.js";
@@ -44,6 +44,9 @@ export interface ListReading {
   /** Headings of the additional columns, which are stored after serial number, MAC address and name. */
   readonly kept: readonly string[];
 }
+
+export const labelHeadingsOf = ({ uses }: ListReading): LabelHeadings =>
+  LABELS.map((label) => uses.find(({ use }) => use === label)?.heading ?? "");
 
 /** Tracks values that must be unique within a batch, and the file and line in which each device was listed. */
 export class RowLocations {

@@ -4,13 +4,14 @@ import { quotedText } from "../../base/statements/text.js";
 import { namesSecret } from "./headings.js";
 import { InventoryWriter } from "./inventory-file.js";
 import { manifestKeyIn, readKeyCell } from "./key-cell.js";
-import { FORMER_NAME, comparable, macAddressOf } from "./labels.js";
+import { FORMER_NAME, type LabelHeadings, comparable, macAddressOf } from "./labels.js";
 import { ListProblem, MAXIMUM_COLUMNS, MAXIMUM_ROW_LENGTH, cleanCell } from "./list-source.js";
 import { NumbersByValue, PackedKeys } from "./packed.js";
 import type { ReturningList } from "./returning-list.js";
 
 export const MAXIMUM_ROWS = 100_000;
 const MAXIMUM_HEADING = 100;
+const FIELDS: LabelHeadings = ["serialNumber", "mac", "name"];
 
 /** One device of a new batch. Serial numbers, MAC addresses and keys must be unique within the batch. */
 export interface DeviceRow {
@@ -64,8 +65,8 @@ export function importRows(
       throw error instanceof ListProblem ? badRow(position, error) : error;
     }
   }
-  if (list !== undefined) list.headings = [...headings.keys()];
-  return { keys, inventory: writer.finish([...headings.keys()]) };
+  if (list !== undefined) [list.headings, list.labelHeadings] = [[...headings.keys()], FIELDS];
+  return { keys, inventory: writer.finish([...headings.keys()], FIELDS) };
 }
 
 /** Returns null for an absent field. @param headings the position of each further column; new ones are added */

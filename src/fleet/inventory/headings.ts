@@ -50,13 +50,15 @@ function wordsOf(heading: string): string {
     .trim();
 }
 
-/** Returns how surely a heading names a role: 0 for not at all, 3 for certainly. */
+export const CERTAIN = 3;
+
+/** Returns how surely a heading names a role, from 0 for not at all to `CERTAIN`. */
 export function certaintyOf(role: Role, heading: string): number {
   // A separator within the heading means that the line was split with the wrong CSV dialect.
   if (heading.length > 60 || /[,;|\t]/.test(heading.replace(/\(.*\)/, ""))) return 0;
   const words = wordsOf(heading);
   const rank = PATTERNS[role].findIndex((pattern) => pattern.test(words));
-  return rank === -1 || (role === "key" && namesNoKey(heading)) ? 0 : 3 - rank;
+  return rank === -1 || (role === "key" && namesNoKey(heading)) ? 0 : CERTAIN - rank;
 }
 
 export const namesSecret = (heading: string): boolean => [SECRET, SIM_SECRET].some((one) => one.test(wordsOf(heading)));

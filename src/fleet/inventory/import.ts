@@ -3,7 +3,7 @@ import { isDeviceKey } from "../../base/encoding/certified-key.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { FormerCa } from "../former-ca/listed-certificates.js";
 import { type MovingIn, selectDevices } from "../former-ca/selection.js";
-import { type ListOptions, type ListReading, readDeviceList } from "./device-list.js";
+import { type ListOptions, type ListReading, labelHeadingsOf, readDeviceList } from "./device-list.js";
 import type { ListedDevice } from "./device-table.js";
 import { ROLES, type Role, isSameHeading } from "./headings.js";
 import { type InventoryRow, InventoryWriter } from "./inventory-file.js";
@@ -69,7 +69,7 @@ export async function importInventory(source: ListSource, options: NewListOption
       },
     );
     const kept = storedHeadings(reading);
-    const inventory = writer.finish(selection ? [FORMER_NAME, ...kept] : kept);
+    const inventory = writer.finish(selection ? [FORMER_NAME, ...kept] : kept, labelHeadingsOf(reading));
     return { reading, examples, keys, inventory, tlsOnlyKeys, expired, movingIn: selection };
   } catch (error) {
     throw badInventory(source, error);

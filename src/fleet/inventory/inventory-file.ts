@@ -5,7 +5,7 @@
  * ```
  * blocks   gzip of a JSON list of 256 rows, each [serial, MAC, name, other cells...], in the order of the devices
  * search   for each label of each row, ascending: 4 bytes of the label's hash | 4-byte position
- * summary  gzip of JSON: format, count, columns, the end of each block, the number of labels
+ * summary  gzip of JSON: format, count, columns, the headings of the labels, the end of each block, the number of labels
  * length   of the summary, 4 bytes
  * ```
  */
@@ -16,7 +16,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import * as v from "../../base/encoding/schema.js";
 import { SwarmkeepError, fileError, systemCode } from "../../base/runtime/errors.js";
 import { openLasting } from "../../base/runtime/lasting-file.js";
-import { LABELS, type Label, comparable } from "./labels.js";
+import { LABELS, type Label, type LabelHeadings, comparable } from "./labels.js";
 
 export const INVENTORY_FILE = "inventory.bin";
 export const BLOCK_ROWS = 256;
@@ -35,6 +35,7 @@ const SUMMARY = v.object({
   format: v.literal(FORMAT),
   count: v.count,
   columns: COLUMNS,
+  labelHeadings: v.optional(COLUMNS),
   ends: v.array(v.count),
   labels: v.count,
 });
@@ -73,8 +74,12 @@ export class InventoryWriter {
     this.#rows = [];
   }
 
-  /** Returns the file's content. @param columns names of the cells after the labels */
-  finish(columns: readonly string[]): Uint8Array {
+  /**
+   * Returns the file's content.
+   * @param columns names of the cells after the labels
+   * @param labelHeadings omitted only for rows from a file that has none
+   */
+  finish(columns: readonly string[], labelHeadings?: LabelHeadings): Uint8Array {
     if (this.#rows.length > 0) this.#endBlock();
     const sorted = this.#search.subarray(0, this.#labels).sort();
     const search = Buffer.from(sorted.buffer, 0, sorted.byteLength);
@@ -85,6 +90,7 @@ export class InventoryWriter {
       format: FORMAT,
       count: this.#count,
       columns,
+      labelHeadings,
       ends,
       labels: this.#labels,
     };
@@ -98,6 +104,8 @@ export class InventoryWriter {
 export interface InventoryFile {
   /** Headings of the additional columns, which follow serial number, MAC address and name. */
   readonly columns: readonly string[];
+  /** Undefined in a file from before 0.8.0. */
+  readonly labelHeadings: LabelHeadings | undefined;
   /** Returns the rows from position `block * BLOCK_ROWS`. */
   rows(block: number): Promise<readonly InventoryRow[]>;
   /** Returns the positions of the rows that have a label with each of these hashes, ascending. */
@@ -149,7 +157,7 @@ async function opened(handle: FileHandle, path: string, count: number): Promise<
   };
   const summary = await part(SUMMARY, size - 4 - (await bytes(size - 4, size)).readUInt32BE(), size - 4);
   if (summary.count !== count) throw damaged(path, `it has ${summary.count} rows for ${count} devices`);
-  const { columns, ends, labels } = summary;
+  const { columns, labelHeadings, ends, labels } = summary;
   const search = ends.at(-1) ?? 0;
   const entries = (from: number, to: number): Promise<Buffer> => bytes(search + 8 * from, search + 8 * to);
   const firstFrom = async (hash: number): Promise<number> => {
@@ -163,6 +171,7 @@ async function opened(handle: FileHandle, path: string, count: number): Promise<
   };
   return {
     columns,
+    labelHeadings,
     rows: (block) => part(ROWS, ends[block - 1] ?? 0, ends[block] ?? -1),
     async candidates(hashes) {
       const ranges: [number, number][] = [];

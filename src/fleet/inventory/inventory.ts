@@ -11,7 +11,7 @@ import { type SerialNumbers, storedSerials } from "../serial-file.js";
 import { BLOCK_ROWS, INVENTORY_FILE, type InventoryFile, hashOf, openInventoryFile } from "./inventory-file.js";
 import { type KnownBatch, knownBatches } from "./known-batches.js";
 import { type LabelKind, addKinds, kindsOfBatch } from "./label-kinds.js";
-import { LABELS, type Label, comparable } from "./labels.js";
+import { LABELS, type Label, type LabelHeadings, comparable } from "./labels.js";
 import { visitRows } from "./stored-rows.js";
 
 export interface InventoryDevice {
@@ -33,6 +33,8 @@ export interface InventoryDevice {
    * All other columns by their headings, also empty ones. The object has no prototype, since users choose the headings.
    */
   readonly columns: Readonly<Record<string, string>>;
+  /** Absent if the batch has no inventory, or one from before 0.8.0. */
+  readonly labelHeadings?: LabelHeadings | undefined;
 }
 
 export interface InventoryBatch {
@@ -282,6 +284,7 @@ class FolderInventory implements Inventory {
         mac: mac || undefined,
         name: name || undefined,
         columns,
+        ...(file?.labelHeadings && { labelHeadings: file.labelHeadings }),
       };
     });
   }

@@ -4,6 +4,13 @@ export const LABELS = ["serial", "mac", "name"] as const;
 export type Label = (typeof LABELS)[number];
 export const LABEL_NAMES = { serial: "serial number", mac: "MAC address", name: "name" } as const;
 
+/** The headings that a list had for its labels, in the order of `LABELS`; empty for a label without one. */
+export type LabelHeadings = readonly string[];
+
+/** Fills in the headings that a batch lacks from those of a list that updates it. */
+export const mergedHeadings = (own: LabelHeadings, listed: LabelHeadings): LabelHeadings =>
+  LABELS.map((_, at) => own[at] || (listed[at] ?? ""));
+
 /** Heading of the column with the common names of a former CA. Only a batch that has moved in has it. */
 export const FORMER_NAME = "former common name";
 

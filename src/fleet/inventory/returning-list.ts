@@ -2,10 +2,10 @@
 import * as v from "../../base/encoding/schema.js";
 import type { CertifiedKey } from "../../base/encoding/certified-key.js";
 import { lookupBytes } from "../tls-only-keys.js";
-import type { ListReading } from "./device-list.js";
+import { type ListReading, labelHeadingsOf } from "./device-list.js";
 import type { ListedDevice } from "./device-table.js";
 import { ROUNDED } from "./key-cell.js";
-import { LABELS, type Label, comparable } from "./labels.js";
+import { LABELS, type Label, type LabelHeadings, comparable } from "./labels.js";
 import { NumbersByValue } from "./packed.js";
 import { listedForm, precisionOf, registeredForms } from "./similar-serials.js";
 
@@ -28,6 +28,7 @@ export class ReturningList {
   readonly path: string | undefined;
   /** The headings of the cells after the labels. */
   headings: readonly string[] = [];
+  labelHeadings: LabelHeadings = [];
   hasKeys = false;
   /** The position of a further column `index`, which only confirms the device that a serial number names. */
   indexCell: number | undefined;
@@ -75,9 +76,10 @@ export class ReturningList {
   }
 
   /** Completes the rows of a file, whose columns are known only at its end. */
-  finish({ uses }: ListReading, headings: readonly string[]): void {
+  finish(reading: ListReading, headings: readonly string[]): void {
     this.headings = headings;
-    this.#absent = [...LABELS.keys()].filter((cell) => !uses.some((use) => use.cell === cell));
+    this.labelHeadings = labelHeadingsOf(reading);
+    this.#absent = [...LABELS.keys()].filter((cell) => !reading.uses.some((use) => use.cell === cell));
   }
 
   row(position: number): ListedRow {

@@ -10,8 +10,9 @@ import {
   InventoryWriter,
   openInventoryFile,
 } from "./inventory-file.js";
-import { LABELS } from "./labels.js";
+import { LABELS, type LabelHeadings, mergedHeadings } from "./labels.js";
 import { MAXIMUM_COLUMNS, MAXIMUM_ROW_LENGTH } from "./list-source.js";
+import type { ReturningList } from "./returning-list.js";
 
 export interface StoredRow {
   readonly index: number;
@@ -19,6 +20,7 @@ export interface StoredRow {
   readonly cells: InventoryRow;
   /** Of the cells after the labels. The same array for all rows of a batch. */
   readonly headings: readonly string[];
+  readonly labelHeadings: LabelHeadings | undefined;
 }
 
 /** A cell in which a list differs from the inventory. */
@@ -56,7 +58,7 @@ export async function visitRows(
     for (let from = 0; from < count; from += BLOCK_ROWS) {
       const rows = await file?.rows(from / BLOCK_ROWS).catch(skip);
       for (let at = from; at < Math.min(count, from + BLOCK_ROWS); at++)
-        visit({ index: base + at, cells: rows?.[at - from] ?? [], headings });
+        visit({ index: base + at, cells: rows?.[at - from] ?? [], headings, labelHeadings: file?.labelHeadings });
     }
   } finally {
     await file?.close();
@@ -78,18 +80,19 @@ export function storedPositions(listed: readonly string[], stored: readonly stri
 
 /**
  * Returns a batch's inventory with other values in some cells.
- * @param listed the headings of the cells after the labels in `changed`
  * @param changed by the device's index; null keeps a value
  * @throws SwarmkeepError `bad-inventory` if the result exceeds a limit; `inventory-damaged`
  */
 export async function changedInventory(
   batch: BatchFolder,
-  listed: readonly string[],
+  { headings: listed, labelHeadings: listedLabels }: Pick<ReturningList, "headings" | "labelHeadings">,
   changed: ReadonlyMap<number, readonly (string | null)[]>,
 ): Promise<Uint8Array> {
   const writer = new InventoryWriter();
   let [all, positions]: [string[], number[] | undefined] = [[], undefined];
-  await visitRows(batch, ({ index, cells, headings }) => {
+  let ownLabels: LabelHeadings | undefined;
+  await visitRows(batch, ({ index, cells, headings, labelHeadings }) => {
+    ownLabels = labelHeadings;
     if (positions === undefined) [all, positions] = [[...headings], storedPositions(listed, headings)];
     const row = [...cells];
     for (const [cell, value] of changed.get(index)?.entries() ?? []) {
@@ -103,7 +106,7 @@ export async function changedInventory(
       throw tooLarge(index, `${MAXIMUM_ROW_LENGTH} characters`);
     writer.add(Array.from(row, (cell) => cell ?? ""));
   });
-  return writer.finish(all);
+  return writer.finish(all, ownLabels && mergedHeadings(ownLabels, listedLabels));
 }
 
 function tooLarge(index: number, limit: string): SwarmkeepError {

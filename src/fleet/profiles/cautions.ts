@@ -10,6 +10,12 @@ const WITH_DNS_HOST = /^[^:]+:\/\/[0-9.-]*[a-z]/i;
 export function profileCautions({ subject, uris, keyUsages }: CertificateProfile, hasOnlyAgents = false): string[] {
   const names = subject.flatMap((one) => ("value" in one ? attributeName(one.attribute, one.value) : []));
   const cautions = spaceWarnings(names).map((line) => line.replace(/^WARNING: /, ""));
+  for (const [at, one] of subject.entries()) {
+    if (/(?! )\p{Zs}/u.test("value" in one ? one.value : (one.prefix ?? "")))
+      cautions.push(
+        `subject[${at}] has a no-break or other special space, which software does not take for a plain one`,
+      );
+  }
   if (uris.some((uri) => !WITH_DNS_HOST.test("value" in uri ? uri.value : (uri.prefix ?? "")))) {
     cautions.push(
       "programs in Go, such as Kubernetes, Caddy and Traefik, refuse a certificate whose URI has no DNS name as its host, such as a URN",

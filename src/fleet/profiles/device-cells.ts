@@ -8,7 +8,8 @@ import {
   isProfileCells,
   joinCells,
 } from "../../ca/core/profiles/profile-cells.js";
-import { type DeviceCells, badCells, cellOf, headingsOf } from "../setting-kinds.js";
+import { type DeviceCells, cellOf, headingsOf } from "../device-columns.js";
+import { badCells } from "../setting-kinds.js";
 
 export function cellsOf(columns: readonly string[], device: DeviceCells): ProfileCells {
   return new Map(

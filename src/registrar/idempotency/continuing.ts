@@ -73,9 +73,10 @@ export const CONTINUABLE: { readonly [Name in keyof WritingOperations]: Continua
     return replace(session, { ...request, device });
   },
   async setProfile(session, request, attempt) {
-    const profile = profileOf(request.profile);
+    // A wrong profile leaves no note.
+    profileOf(request.profile);
     await noted(attempt, () => lastIssued(session, request));
-    return changeProfile(session, request, profile, attempt.earlier);
+    return changeProfile(session, request, attempt.earlier);
   },
   rotateShards: (session, request, attempt, run) =>
     rotateOnAlert(session, request, (newest) => noted(attempt, async () => newest), run),

@@ -65,7 +65,7 @@ export async function updateFleet(
 ): Promise<string[]> {
   // All are built first, so that a refusal leaves every batch as it was.
   const inventories = new Map<BatchFolder, Uint8Array>();
-  for (const [batch, changed] of updates) inventories.set(batch, await changedInventory(batch, rows.headings, changed));
+  for (const [batch, changed] of updates) inventories.set(batch, await changedInventory(batch, rows, changed));
   for (const [batch, inventory] of inventories) await saveInventory(batch, inventory);
   // Also without changes, since an interrupted call may have stored cells without sending their names.
   if (!(await hasDeviceSettings(turn.folder, fleetId))) return [];

@@ -7,13 +7,17 @@ import {
   isSameProfile,
   readProfile,
 } from "../../ca/core/profiles/profile.js";
+import { withLabelColumns } from "../../fleet/compat/label-headings.js";
+import type { DeviceCells } from "../../fleet/device-columns.js";
 import { expectCanSignSettings } from "../../fleet/fleet-settings.js";
 import { isSameHeading } from "../../fleet/inventory/headings.js";
+import { mergedHeadings } from "../../fleet/inventory/labels.js";
+import type { ReturningList } from "../../fleet/inventory/returning-list.js";
+import { withCleanConstants } from "../../fleet/profiles/choice.js";
 import { cellsOf } from "../../fleet/profiles/device-cells.js";
 import type { ProfileReview } from "../../fleet/profiles/review-types.js";
 import { commandFor, labelOf } from "../../fleet/profiles/standing.js";
 import { nextBase } from "../../fleet/registrar.js";
-import type { DeviceCells } from "../../fleet/setting-kinds.js";
 import type { Connection } from "../connections.js";
 import { findProfile } from "../profiles/keeping.js";
 import { type Candidate, expectUsable, reviewProfile } from "../profiles/review.js";
@@ -65,7 +69,7 @@ async function profileFor(
   const found =
     fleetId === undefined ? undefined : await findProfile(session, connection, fleetId, wanted !== undefined);
   const present = found?.profile ?? (first.profile === undefined ? PROFILES.peer : readProfile(first.profile));
-  if (wanted === undefined || isSameProfile(wanted, present)) return present;
+  if (wanted === undefined || isSameProfile(wanted, withCleanConstants(present))) return present;
   const finish =
     fleetId === undefined ? "Complete the interrupted call without --profile. Then" : "Leave out --profile, or";
   throw new SwarmkeepError(`the fleet ${name} has another profile than the given one: ${labelOf(present)}`, {
@@ -93,22 +97,27 @@ async function listedDevices(
     lifetimeSeconds: await lifetimeOf(ledger, request, first),
     deviceClass: request.deviceClass ?? first?.deviceClass ?? 0,
   };
-  const textOf = (device: DeviceCells): string => JSON.stringify([...cellsOf(columns, device)]);
+  const textOf = (device: DeviceCells): string =>
+    JSON.stringify([...cellsOf(columns, withLabelColumns(device, columns, columns))]);
   let next = await nextBase(ledger);
   return Array.from({ length: rows.length }, (_, position) => {
     const row = rows.row(position);
     const stored = known[position];
     const isKept = stored !== undefined && request.update !== true;
-    const device = isKept ? stored : withCells(stored ?? { ...BLANK, index: next++ }, rows.headings, row.cells);
+    const device = isKept ? stored : withCells(stored ?? { ...BLANK, index: next++ }, rows, row.cells);
     const isChanged = stored === undefined || textOf(stored) !== textOf(device);
     return { ...device, ...terms, place: rows.placeOf(row), isChanged };
   });
 }
 
-const BLANK = { serial: undefined, mac: undefined, name: undefined, columns: {} };
+const BLANK = { serial: undefined, mac: undefined, name: undefined, columns: {}, labelHeadings: [] };
 
 /** @param row null where it leaves a cell as it is */
-function withCells(device: DeviceCells, headings: readonly string[], row: readonly (string | null)[]): DeviceCells {
+function withCells(
+  device: DeviceCells,
+  { headings, labelHeadings }: ReturningList,
+  row: readonly (string | null)[],
+): DeviceCells {
   const [serial, mac, name, ...cells] = row;
   const given = headings.flatMap((heading, i) => (typeof cells[i] === "string" ? [[heading, cells[i]] as const] : []));
   const kept = Object.entries(device.columns).filter(([one]) => !given.some(([other]) => isSameHeading(one, other)));
@@ -118,5 +127,6 @@ function withCells(device: DeviceCells, headings: readonly string[], row: readon
     mac: mac ?? device.mac,
     name: name ?? device.name,
     columns: Object.fromEntries([...kept, ...given]),
+    labelHeadings: device.labelHeadings && mergedHeadings(device.labelHeadings, labelHeadings),
   };
 }

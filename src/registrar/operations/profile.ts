@@ -28,6 +28,7 @@ export function showProfile(session: RegistrarSession, request: ProfileRequest):
  * ```
  */
 export async function setProfile(session: RegistrarSession, request: SetProfileRequest): Promise<SetProfileResult> {
-  const profile = profileOf(request.profile);
-  return session.inSteps((steps) => changeProfile(steps, request, profile));
+  // Refuses a wrong profile before any connection.
+  profileOf(request.profile);
+  return session.inSteps((steps) => changeProfile(steps, request));
 }

@@ -29,6 +29,7 @@ import { expectWhole, isWithin } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
 import { type FleetProfile, hasSentCells, readFleetProfile, sendCells, signProfile } from "./keeping.js";
 import { expectUsable, livingDevices, reviewProfile } from "./review.js";
+import { profileOf } from "../../fleet/profiles/choice.js";
 
 const VERSION = firstVersionWith("fleet-settings");
 
@@ -83,16 +84,13 @@ export async function lastIssued(session: RegistrarSession, request: ProfileRequ
 export async function changeProfile(
   session: RegistrarSession,
   request: SetProfileRequest,
-  profile: CertificateProfile,
   begunAfter = Infinity,
 ): Promise<SetProfileResult> {
   const fleetId = await numberOf(session, request);
   // The profile is often set right after `register`, which does not wait.
   const newest = (await openInventory(session.folder, isWithin(request, fleetId) ? [fleetId] : [])).batches.at(-1);
   if (newest !== undefined) await untilBatchIsFinal(session, newest.name);
-  return session.inTurn((turn) =>
-    turn.connected((connection) => change(turn, connection, request, profile, begunAfter)),
-  );
+  return session.inTurn((turn) => turn.connected((connection) => change(turn, connection, request, begunAfter)));
 }
 
 function expectNotOverruled({ fleet, own }: FleetProfile, profile: CertificateProfile, begunAfter: number): void {
@@ -108,12 +106,12 @@ async function change(
   turn: RegistrarSession,
   connection: Connection,
   request: SetProfileRequest,
-  profile: CertificateProfile,
   begunAfter: number,
 ): Promise<SetProfileResult> {
   const { fleetId, found, review } = await open(turn, connection, request);
-  expectNotOverruled(found, profile, begunAfter);
   const [previous, isReal] = [found.reported.settings.profile, request.dryRun !== true];
+  const profile = profileOf(request.profile, previous);
+  expectNotOverruled(found, profile, begunAfter);
   const reviewed = expectUsable(await review(profile), isReal);
   await expectCanSignSettings(await connection.validators());
   const isChanged = !isSameProfile(previous, profile);

@@ -5,12 +5,14 @@ import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { refused } from "../../base/statements/errors.js";
 import { patternName } from "../../ca/core/names/device-names.js";
-import { COMMON_NAMES, DNS_NAMES, IP_ADDRESSES, SERIALS } from "../../ca/core/names/device-page.js";
+import { COMMON_NAMES, DNS_NAMES, IP_ADDRESSES, PROFILE_CELLS, SERIALS } from "../../ca/core/names/device-page.js";
 import { applyProfile } from "../../ca/core/profiles/device-profile.js";
 import { type CertificateProfile, columnsOf } from "../../ca/core/profiles/profile.js";
 import type { ProfileCells } from "../../ca/core/profiles/profile-cells.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import type { BatchFacts } from "../../fleet/batch-folder.js";
+import { withLabelColumns } from "../../fleet/compat/label-headings.js";
+import type { DeviceCells } from "../../fleet/device-columns.js";
 import { openInventory } from "../../fleet/inventory/inventory.js";
 import { cellProblem, cellsOf } from "../../fleet/profiles/device-cells.js";
 import { grantCommand, optionsToGrant } from "../../fleet/profiles/lacking-grants.js";
@@ -18,7 +20,7 @@ import type { ProfileReview, SampleCertificate } from "../../fleet/profiles/revi
 import { sampleCertificate } from "../../fleet/profiles/sample.js";
 import { readRevoked } from "../../fleet/revocation.js";
 import { storedSerials } from "../../fleet/serial-file.js";
-import type { DeviceCells } from "../../fleet/setting-kinds.js";
+import { columnsIn } from "../../fleet/setting-kinds.js";
 import { newestCrossCertificate, validNameGrants } from "../../operator/mesh/certification.js";
 
 const SHOWN_REASONS = 3;
@@ -69,7 +71,9 @@ export async function reviewProfile(
   // Also for a folder without devices.
   checkGrants(new Map());
   let [first, largest, problem]: [Candidate?, { device: Candidate; bytes: number }?, SwarmkeepError?] = [];
-  for await (const device of devices) {
+  const stored = columnsIn((await storedSerials(reviewer.folder, reviewer.fleetId ?? 0, PROFILE_CELLS)).pattern);
+  for await (const listed of devices) {
+    const device = withLabelColumns(listed, columns, stored);
     first ??= device;
     if (columns.length === 0) break;
     const cells = cellsOf(columns, device);

@@ -96,5 +96,5 @@ function inventoryOf(device: InventoryDevice): Uint8Array | undefined {
   if (row.every((cell) => cell === "")) return undefined;
   const writer = new InventoryWriter();
   writer.add(row);
-  return writer.finish(Object.keys(device.columns));
+  return writer.finish(Object.keys(device.columns), device.labelHeadings);
 }

@@ -272,7 +272,9 @@ describe("a list that comes back", () => {
       const { changes, changedCells } = await add(batch, rows("y").join("\n"));
       expect([changes.length, changedCells]).to.deep.equal([1_000, 1_005]);
       const long = new Map([[batch.facts.base, [null, null, null, "z".repeat(65_530)]]]);
-      expect((await errorOf(changedInventory(batch, ["f"], long))).message).to.contain("more than 65536 characters");
+      expect((await errorOf(changedInventory(batch, { headings: ["f"], labelHeadings: [] }, long))).message).to.contain(
+        "more than 65536 characters",
+      );
     });
   });
 });

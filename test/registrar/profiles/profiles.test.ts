@@ -390,7 +390,7 @@ describe("the profile of a registrar's fleet", () => {
     const [path, text] = [join(await scratchFolder(), "p.json"), JSON.stringify(SITED, undefined, 2)];
     for (const content of [`\ufeff${text}`, Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le")]) {
       await writeFile(path, content);
-      expect(await profileNamed(path)).to.deep.equal(readProfile(SITED));
+      expect(await profileNamed(path)).to.deep.equal(SITED);
     }
     for (const [content, problem] of [
       [text.replace('"L"', '"CN"'), "subject[0].attribute"],
