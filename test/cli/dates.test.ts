@@ -3,6 +3,7 @@ import { expect } from "chai";
 
 import { secondsOf } from "../../src/base/statements/text.js";
 import { parseTime } from "../../src/base/statements/time.js";
+import { listParameters } from "../../src/explorer/parameters.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "./in-process.js";
 
@@ -46,6 +47,12 @@ describe("dates from users", () => {
   it("a day or time that does not exist is no time", () => {
     for (const text of IMPOSSIBLE)
       expect([parseTime(text), secondsOf(text)], text).to.deep.equal([undefined, undefined]);
+  });
+
+  it("the explorer's filters refuse a day or time that does not exist", () => {
+    expect([...IMPOSSIBLE, "2028-02-29"].filter((text) => listParameters({})["from"]?.accepts(text))).to.deep.equal([
+      "2028-02-29",
+    ]);
   });
 
   for (const line of LINES) {
