@@ -36,6 +36,7 @@ describe("the values of a profile", () => {
       name,
       scope: `grp:city/${name}`,
       grant: 1,
+      allowOverlap: true,
       inventory: { path: "list.csv", content: Buffer.from(list) },
       ...more,
     });

@@ -22,6 +22,7 @@ import { PASSPHRASE, expectSentence } from "../../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../../cli/in-process.js";
 import { shellWords } from "../../../cli/parsed.js";
 import { json, passphraseFile } from "../../../commands/folders/roles.js";
+import { withConsent } from "../../../cli/permanent-commands.js";
 import { withTool } from "../../../tools.js";
 import { type ShardWorld, openShardWorld } from "./shard-world.js";
 
@@ -78,7 +79,7 @@ describe("a registrar's shards over time", () => {
     );
   async function paste(lines: readonly string[]): Promise<void> {
     for (const line of lines.filter((one) => one.startsWith("  swarmkeep ")))
-      await json(shellWords(line.trim().replace("--out ", `--out ${top}/`)).slice(1));
+      await json(withConsent(shellWords(line.trim().replace("--out ", `--out ${top}/`)).slice(1)));
   }
 
   it("keeps an invalidation and a change of owner when a local mesh is restored", async () => {
