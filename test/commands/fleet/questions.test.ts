@@ -161,7 +161,7 @@ describe("a device on the command line", () => {
     expect(lines.map((line) => (JSON.parse(line) as { index: number }).index)).to.deep.equal([5, 512, 513, 768]);
   });
 
-  it("is shown before a permanent change, which only a terminal has to confirm", async () => {
+  it("is shown before a permanent change, which needs a yes or --yes", async () => {
     const finder = await openDeviceFinder(
       path,
       async () => undefined,
