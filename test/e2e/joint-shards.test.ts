@@ -145,7 +145,7 @@ describe("joint shards in a swarm of processes", function () {
     await untilServing();
     await run(file("operator"), "mesh rekey --out", file("rekey.json"));
     await storeApprovals(mesh.validators, file("rekey.json"));
-    await run(file("operator"), "mesh rekey --statement", file("rekey.json"));
+    await run(file("operator"), "mesh rekey --yes --statement", file("rekey.json"));
     await eventually("the new keys are in office", async () => (await groupKeys.generation()) === 2n || undefined, 400);
     await mesh.certify();
   }
@@ -197,7 +197,7 @@ describe("joint shards in a swarm of processes", function () {
     const last = await record(stolen);
     // A copy asks for the revocation, so that only the members can tell the device of it.
     await cp(stolen.folder, file("copy"), { recursive: true });
-    await run(file("copy"), "device revoke --reason keyCompromise");
+    await run(file("copy"), "device revoke --yes --reason keyCompromise");
     await eventually("the revocation is in a head", () =>
       expectRefusal(verifyOffline(last, inTime(last)), "revoked").then(() => true),
     );
