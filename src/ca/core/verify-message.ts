@@ -5,7 +5,6 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
-import { SwarmkeepError } from "../../base/statements/errors.js";
 import { visibleText } from "../../base/statements/text.js";
 import { when } from "../../base/statements/time.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
@@ -26,7 +25,7 @@ import { type ScopeRequirement, checkScope } from "./required-scope.js";
 import { type MessageClaims, type SignedMessage, decodeSignedMessage, messageToSign } from "./signed-message.js";
 import type { Accepted, Refused } from "./verify.js";
 import { checkedGrace } from "./grace.js";
-import { clockTime } from "../../base/statements/verifier-time.js";
+import { clockTime, receiptTime } from "../../base/statements/verifier-time.js";
 
 /** Default of `maximumAgeSeconds`. */
 export const DEFAULT_MESSAGE_AGE_SECONDS = 86_400;
@@ -91,15 +90,7 @@ export interface AcceptedMessage extends Accepted, MessageClaims {
 export function verifyMessage(request: MessageVerification): AcceptedMessage | Refused {
   expectMemory(request.memory);
   const now = clockTime(request.now);
-  const { receivedAt = now } = request;
-  if (!Number.isFinite(receivedAt) || receivedAt > now + CLOCK_SKEW_SECONDS) {
-    throw new SwarmkeepError(`a message cannot be received at ${when(receivedAt)} and verified at ${when(now)}`, {
-      kind: "usage",
-      code: "bad-time",
-      advice: "Give the time of receipt and the current time, in this order; numbers are seconds since 1970.",
-      details: { receivedAt, now },
-    });
-  }
+  const receivedAt = receiptTime(request.receivedAt, now);
   try {
     return judge(request, { now, receivedAt });
   } catch (refusal) {
