@@ -100,6 +100,7 @@ export type { Hash } from "../base/crypto/merkle.js";
 export type { PackedTree } from "../base/crypto/packed-tree.js";
 export { KEY_TYPE, type KeyType } from "../base/statements/cose.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
+export type { VerifierTime } from "../base/statements/verifier-time.js";
 export type { Holder, ShardMapTerms } from "../shards/core/shard-map.js";
 export type { JointTurn } from "../shards/core/joint/name.js";
 export type { JointOrigin, JointTrust } from "../shards/core/joint/verify-entry.js";
