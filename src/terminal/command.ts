@@ -350,6 +350,13 @@ const ELSEWHERE: ReadonlyMap<string | undefined, string> = new Map([
   ],
 ]);
 
+/** The way forward for options that the previous release had (docs/upgrades/to-0-8.md), by their names. */
+const REMOVED: ReadonlyMap<string | undefined, string> = new Map([
+  ["require-origin", "Use `shards open --fleet` or `shards open --device`, which require a proven origin."],
+  ["accept-forged", "Leave it out, and open the file with the key alone: no bundle, fleet or device."],
+  ["refuse-ended", "Leave it out: an ended key is always refused."],
+]);
+
 /** Converts an error of the command-line parser. */
 export function usageError(error: CommanderError): SwarmkeepError {
   return new SwarmkeepError(error.message.replace(/^error: /, "").replaceAll("\n", " "), {
@@ -358,6 +365,7 @@ export function usageError(error: CommanderError): SwarmkeepError {
     code: error.code.replace(/^commander\./, "").replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`),
     advice:
       ELSEWHERE.get(/unknown command '(\w+)'/.exec(error.message)?.[1]) ??
+      REMOVED.get(/unknown option '--([\w-]+)/.exec(error.message)?.[1]) ??
       "Run the command with --help to see its arguments and options.",
     cause: error,
   });

@@ -10,6 +10,7 @@ import { expect } from "chai";
 
 import { wholeProgram } from "../../src/cli/program.js";
 import { VERSIONS } from "../releases/archives.js";
+import { swarmkeepInProcess } from "./in-process.js";
 
 /** Removes the names of an option's arguments, which may change. Their number may not. */
 function withoutNames(flags: string): string {
@@ -70,3 +71,17 @@ for (const release of VERSIONS)
       expect(promised.filter((line) => !found.has(withoutNames(line)) && !isInChecklist(line))).to.deep.equal([]);
     });
   });
+
+describe("an option that was removed", () => {
+  for (const [line, advice] of Object.entries({
+    "shards open file --out - --require-origin=proven": "--fleet",
+    "shards open file --out - --accept-forged": "the key alone",
+    "shards verify file --signature file --refuse-ended": "always refused",
+  })) {
+    it(`\`${line}\` fails with the way forward`, async () => {
+      const { code, stderr } = await swarmkeepInProcess(line.split(" "));
+      expect(stderr).to.contain(advice);
+      expect(code).to.equal(2);
+    });
+  }
+});
