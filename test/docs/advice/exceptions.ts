@@ -43,6 +43,9 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "docs/protocol/ledger.md": "of",
   "src/chain/roster.ts": "replacement",
 
+  // Options that were removed.
+  "docs/upgrades/to-0-8.md": "--require-origin --accept-forged --refuse-ended",
+
   // A former spelling, and options of a command that the text does not name.
   "docs/internals/common-changes.md": "--collect",
   "src/commands/invitations/join-as-registrar.ts": "--chain-endpoint --chain-listen",
