@@ -34,7 +34,7 @@ const SOON_SECONDS = 10;
 const PATIENCE_SECONDS = 3_600;
 /** Seconds between two queries: half a block, within these bounds. */
 const LOOK = { least: 0.25, most: 6 } as const;
-/** How many past block intervals to sample, and the number of blocks between samples. */
+/** How many past block intervals to sample, and the least number of blocks between samples. */
 const SAMPLES = 9;
 const STRIDE = 4;
 /** Timestamps are whole seconds, so a chain with several blocks a second is measured over this many blocks. */
@@ -76,8 +76,9 @@ export function longerLag(a: Lag, b: Lag): Lag {
 
 /** Times between pairs of recent blocks whose numbers differ by `blocks`, in seconds. */
 async function distances(endpoint: JsonRpc, newest: number, blocks: number): Promise<number[]> {
+  // The samples overlap only if the chain is short, so that few of them contain the same pause.
   // The chain's block 0 is excluded, because it may have any timestamp.
-  const stride = Math.min(STRIDE, Math.max(1, Math.floor((newest - blocks) / SAMPLES)));
+  const stride = Math.min(Math.max(STRIDE, blocks), Math.max(1, Math.floor((newest - blocks) / SAMPLES)));
   const ends = Array.from({ length: SAMPLES }, (_, i) => newest - i * stride).filter((end) => end > blocks);
   const found: number[] = [];
   // Sequential, since public nodes limit concurrent requests.

@@ -9,11 +9,13 @@ interface Simulated {
   readonly blockSeconds: number;
   /** Returns the finalised block for a newest block. */
   readonly finalised: (newest: number) => number;
+  /** The first block after a pause of ten days. */
+  readonly resumed?: number;
 }
 
 const BEGIN = 5_000;
 
-function simulated({ blockSeconds, finalised }: Simulated): {
+function simulated({ blockSeconds, finalised, resumed = Infinity }: Simulated): {
   readonly endpoint: Pick<Endpoint, "send" | "label">;
   readonly clock: Clock;
 } {
@@ -30,7 +32,7 @@ function simulated({ blockSeconds, finalised }: Simulated): {
     const tags: Record<string, () => number> = { latest: newest, finalized: () => finalised(newest()) };
     const number = tags[String(tag)]?.() ?? Number(tag);
     const hex = (value: number): string => `0x${Math.floor(value).toString(16)}`;
-    return { number: hex(number), timestamp: hex(number * blockSeconds) };
+    return { number: hex(number), timestamp: hex(number * blockSeconds + (number >= resumed ? 864_000 : 0)) };
   };
   return { endpoint: { send, label: "a simulated chain" }, clock };
 }
@@ -82,6 +84,13 @@ describe("measuring a chain's time to finality", () => {
     expect((await measured(chain)).finalitySeconds).to.be.within(9, 10);
     // Hardhat's matchers, which an earlier file may have loaded, refuse fractions in `closeTo`.
     expect((await measured(chain)).blockSeconds).to.be.within(0.089, 0.111);
+  });
+
+  it("a recent pause of a fast chain does not count as its pace", async () => {
+    const chain = { blockSeconds: 0.1, finalised: (): number => 0, resumed: BEGIN - 50 };
+    const pace = await measured(chain, { finalityBlocks: 90 });
+    expect(pace.finalitySeconds).to.equal(9);
+    expect(pace.blockSeconds).to.be.within(0.089, 0.111);
   });
 
   it("fails if the chain finalises no block for an hour", async () => {
