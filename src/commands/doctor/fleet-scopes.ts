@@ -33,7 +33,7 @@ function equalScopes(own: readonly Fleet[], fleets: readonly Fleet[]): Finding[]
     return advised(
       "fleets",
       `fleets ${listed(sharing)} share the scope ${scope}, so their devices pass as each other's`,
-      "To tell them apart, verifiers have to name devices. `swarmkeep fleet add` gives a new fleet a scope of its own.",
+      "To tell them apart, verifiers have to name devices. A new fleet gets a scope of its own.",
     );
   });
 }
