@@ -27,6 +27,7 @@ import { loadChecks, tlsTransport } from "../../src/device/open.js";
 import { p256Holder } from "../ca/core/fixtures.js";
 import { plainRequest } from "../est/node/est-world.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
+import { withConsent } from "../cli/permanent-commands.js";
 import { run, withTool } from "../tools.js";
 import { SCOPE, untilRead } from "./devices.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
@@ -44,7 +45,7 @@ describe("devices that make their key at first boot", () => {
   const lasting = (): string => `localhost:${mesh.validator(1).place.port}`;
   const shared = (): string => path("registrar", "batches", "lamps", "first-boot.json");
   const tried = (folder: string, ...words: string[]) =>
-    swarmkeepInProcess([`--data=${path(folder)}`, ...words], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+    swarmkeepInProcess([`--data=${path(folder)}`, ...withConsent(words)], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
   async function done(folder: string, ...words: string[]) {
     const outcome = await tried(folder, ...words);
     expect(outcome.code, outcome.stderr).to.equal(0);

@@ -19,6 +19,7 @@ import { LOCAL_PARAMETERS, formatParameters } from "../../src/committee/client/p
 import type { Overview } from "../../src/explorer/views/overview/view.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
+import { withConsent } from "../cli/permanent-commands.js";
 import { run } from "../tools.js";
 import { describeInNamespace } from "./network/own-namespace.js";
 import { SlowNetwork, noSlowNetwork } from "./network/slow-network.js";
@@ -67,7 +68,7 @@ const keysInOffice = (): Promise<string[]> =>
   ledger(async ({ contracts }) => [await contracts.groupKeys.blsKey(), await contracts.groupKeys.edKey()].map(String));
 
 const attempt = (...words: readonly string[]) =>
-  swarmkeepInProcess([...words, "--json"], { ...OWN_CONTEXTS, SWARMKEEP_PASSPHRASE: PASSPHRASE });
+  swarmkeepInProcess([...withConsent(words), "--json"], { ...OWN_CONTEXTS, SWARMKEEP_PASSPHRASE: PASSPHRASE });
 
 /** Runs a command on the first machine, and repeats it, since validators on busy cores can answer too late. */
 function swarmkeep(line: string, ...words: readonly string[]): Promise<Record<string, unknown>> {

@@ -8,6 +8,7 @@ import { readAccountKeystore } from "../../src/base/runtime/account-keystore.js"
 import { openBatchFolder } from "../../src/fleet/batch-folder.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
+import { withConsent } from "../cli/permanent-commands.js";
 import { mapOf } from "../contracts/shard-map-fixture.js";
 import { codeOf } from "../errors.js";
 import { type Device, SCOPE, openFrom, untilRead } from "./devices.js";
@@ -26,7 +27,7 @@ describe("a stolen registrar key", () => {
 
   const file = (name: string): string => join(mesh.folder, "theft", name);
   const start = (folder: string, words: readonly string[]) =>
-    swarmkeepInProcess([...words, "--json", `--data=${folder}`], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
+    swarmkeepInProcess([...withConsent(words), "--json", `--data=${folder}`], { SWARMKEEP_PASSPHRASE: PASSPHRASE });
   const read = async (): Promise<void> => untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
 
   async function run(folder: string, ...words: string[]): Promise<Result> {
