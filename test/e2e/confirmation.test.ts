@@ -63,6 +63,7 @@ const PERMANENT: readonly (readonly [string, string, string, RegExp])[] = [
   ["operator", "mesh issuer add", "", /P-256/],
   ["operator", "mesh issuer revoke", "1", /revoke issuer 1/],
   ["operator", "mesh issuer end-overlap", "", /previous P-256 root/],
+  ["operator", "mesh update-profile", "", /adopt the current X\.509 profile/],
   ["operator", "mesh update-profile", "--end-overlap", /previous root/],
   ["operator", "mesh names permit", "example.com --end-overlap", /previous root/],
   ["operator", "mesh names withdraw", "example.com --end-overlap", /previous root/],

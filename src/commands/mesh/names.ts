@@ -80,11 +80,13 @@ function namesLines({ permitted, shared }: Pick<ChangedNames, "permitted" | "sha
 }
 
 async function change(context: CommandContext, { yes, ...wanted }: NameOptions): Promise<void> {
-  if (wanted.endOverlap === true) {
-    await confirmPermanent(context, { yes }, () => [
-      "TLS software that has only the previous root may refuse the mesh.",
-    ]);
-  }
+  const permanent = [
+    ...(wanted.updatesProfile
+      ? ["about to adopt the current X.509 profile: the mesh cannot return to the old one"]
+      : []),
+    ...(wanted.endOverlap ? ["TLS software that has only the previous root may refuse the mesh."] : []),
+  ];
+  if (permanent.length > 0) await confirmPermanent(context, { yes }, () => permanent);
   const { permitted, shared, receipt, p256 } = await withOperator(context, async (operator) =>
     withLedger(await operator.meshFile(), (ledger) =>
       withSender(ledger.endpoint, operator.wallet, (sender) => changeOwnNames(ledger, operator, sender, wanted)),
