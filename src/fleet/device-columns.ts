@@ -15,8 +15,13 @@ function findCell(device: DeviceCells, heading: string): string | undefined {
   const column = Object.keys(device.columns).find(isWanted);
   if (column !== undefined) return device.columns[column];
   // A list may use the column `Name` as its serial numbers, so its own headings come before the names of the labels.
-  const label = LABELS.find((_, at) => isWanted(device.labelHeadings?.[at])) ?? LABELS.find(isWanted);
-  return label && (device[label] ?? "");
+  const own = LABELS.find((_, at) => isWanted(device.labelHeadings?.[at]));
+  if (own !== undefined) return device[own] ?? "";
+  const label = LABELS.find((one) => one === heading.trim());
+  if (label === undefined) return undefined;
+  // Serial numbers may also be registered later, without a list.
+  const isListed = label === "serial" || device.labelHeadings?.[LABELS.indexOf(label)] !== "";
+  return device[label] ?? (isListed ? "" : undefined);
 }
 
 export const hasColumn = (device: DeviceCells, heading: string): boolean => findCell(device, heading) !== undefined;

@@ -60,7 +60,7 @@ export function badCells(problem: string): SwarmkeepError {
     kind: "usage",
     code: "bad-profile-cell",
     advice:
-      "Correct the cell, or the column's heading in the profile, where serial, mac and name fit every list. For registered devices, store cells with `swarmkeep fleet add --update ...` or `swarmkeep fleet inventory`.",
+      "Correct the cell, or the column's heading in the profile, where serial, mac and name, in lower case, fit any heading of theirs. For registered devices, store cells with `swarmkeep fleet add --update ...` or `swarmkeep fleet inventory`.",
   });
 }
 

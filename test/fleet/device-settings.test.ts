@@ -392,6 +392,14 @@ describe("the settings of a fleet's devices", () => {
     expect(site.values(DNS_NAMES)).to.equal("0=a.example.test");
   });
 
+  it("a list without names is refused if host names come from {name}", async () => {
+    const site = new Site(await scratchFolder());
+    await site.append(["S-1,pump", "S-2,"], 1, [], ["Serial", "", "Label"]);
+    await site.update({ dnsNames: "{name}.example.test" });
+    expect(await codeOf(site.append(["S-3"], 1, [], ["Serial", "", ""]))).to.equal("bad-host-name");
+    expect(site.values(DNS_NAMES)).to.equal("0=pump.example.test");
+  });
+
   it("a batch without the headings of its labels keeps its names, and no new pattern guesses at it", async () => {
     const site = new Site(await scratchFolder());
     await site.append(["S-1,pump"], 1, [], ["Device ID", "", "Label"]);

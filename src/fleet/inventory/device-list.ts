@@ -46,7 +46,10 @@ export interface ListReading {
 }
 
 export const labelHeadingsOf = ({ uses }: ListReading): LabelHeadings =>
-  LABELS.map((label) => uses.find(({ use }) => use === label)?.heading ?? "");
+  LABELS.map((label) => {
+    const column = uses.find(({ use }) => use === label);
+    return column === undefined ? "" : column.heading || label;
+  });
 
 /** Tracks values that must be unique within a batch, and the file and line in which each device was listed. */
 export class RowLocations {

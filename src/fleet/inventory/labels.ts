@@ -4,7 +4,7 @@ export const LABELS = ["serial", "mac", "name"] as const;
 export type Label = (typeof LABELS)[number];
 export const LABEL_NAMES = { serial: "serial number", mac: "MAC address", name: "name" } as const;
 
-/** The headings that a list had for its labels, in the order of `LABELS`; empty for a label without one. */
+/** The headings that a list had for its labels, in the order of `LABELS`; empty for a label that it lacked. */
 export type LabelHeadings = readonly string[];
 
 /** Fills in the headings that a batch lacks from those of a list that updates it. */

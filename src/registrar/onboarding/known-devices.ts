@@ -7,6 +7,7 @@ import type { BatchFolder } from "../../fleet/batch-folder.js";
 import { type Comparison, compareList } from "../../fleet/inventory/comparison.js";
 import { knownBatches } from "../../fleet/inventory/known-batches.js";
 import { changedInventory, saveInventory } from "../../fleet/inventory/stored-rows.js";
+import { expectSameColumns } from "../../fleet/needed-columns.js";
 import { storedSerials } from "../../fleet/serial-file.js";
 import { hasDeviceSettings } from "../../fleet/settings-plan.js";
 import type { Connection } from "../connections.js";
@@ -24,7 +25,7 @@ export interface FleetComparison extends Comparison {
 /**
  * Needs no passphrase, and changes nothing.
  * @param fleetId undefined for a fleet that does not exist yet
- * @throws SwarmkeepError `similar-serial`, `label-moved`, `bad-inventory`, `unknown-fleet`
+ * @throws SwarmkeepError `similar-serial`, `label-moved`, `bad-inventory`, `unknown-fleet`, and as `expectSameColumns`
  */
 export async function compareWithFleet(
   folder: string,
@@ -48,6 +49,7 @@ export async function compareWithFleet(
   const comparison = await compareList(rows, { batches, serials }, options, (batch, index, cells) => {
     if (isApplied) updates.set(batch, (updates.get(batch) ?? new Map()).set(index, cells));
   });
+  if (fleetId !== undefined) for (const batch of updates.keys()) await expectSameColumns(folder, fleetId, batch, rows);
   return { ...comparison, updates };
 }
 

@@ -63,6 +63,24 @@ describe("the values of a profile", () => {
     }
   });
 
+  it("a heading that resembles a label's word takes no column with another heading", async () => {
+    const list = "Asset tag,WiFi MAC,Hostname\nP-4,02:00:5e:00:00:01,pump\n";
+    for (const column of ["Serial", "MAC", "Name"]) {
+      const request = { profile: withPlace({ column }), dryRun: true };
+      expect(await codeOf(addList("similar", list, request)), column).to.equal("bad-profile-cell");
+    }
+  });
+
+  it("an update puts no other column's cell under the heading that a profile names", async () => {
+    const { fleet } = await addList("labels", "Serial,Label\nL-1,pump\n", { profile: withPlace({ column: "Label" }) });
+    for (const dryRun of [true, false]) {
+      const updating = addList("labels", "Serial,Hostname\nL-1,host\n", { update: true, dryRun });
+      expect(await codeOf(updating)).to.equal("bad-profile-cell");
+    }
+    await addList("labels", "S/N,LABEL\nL-1,fan\n", { update: true });
+    expect(await cellsOf(fleet)).to.deep.equal(["fan"]);
+  });
+
   it("a profile takes a label under the list's own heading, and under the label's word", async () => {
     for (const [column, cell] of Object.entries({ "s/n": "P-4", serial: "P-4", Label: "pump", name: "pump" })) {
       const request = { profile: withPlace({ column }), dryRun: true };
