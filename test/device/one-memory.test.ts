@@ -108,6 +108,13 @@ describe("a device's memory of heads", () => {
     expect(await verdicts()).to.deep.equal(REFUSED);
   });
 
+  it("a command accepts no device while the agent's CRL is damaged", async () => {
+    await writeFile(join(device, "crl.der"), "damaged");
+    expect(await verdicts()).to.deep.equal(Array(3).fill("device-folder-damaged"));
+    await withAgent(device, (agent) => agent.crl());
+    expect(await verdicts()).to.deep.equal(ACCEPTED);
+  });
+
   it("a newer proof ends a hold in the agent's CRL, but not the revocation of a certificate", async () => {
     for (const [isHold, expected] of [
       [true, "accepted"],

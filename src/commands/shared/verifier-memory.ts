@@ -9,9 +9,9 @@ import type { MeshTrust } from "../../ca/core/bundle.js";
 import type { HeadMemory } from "../../ca/core/head-memory.js";
 import type { Accepted } from "../../ca/core/verify.js";
 import { decodeCrl } from "../../ca/core/x509/x509-crl.js";
-import { storedCrl } from "../../device/revocation/stored-crl.js";
+import { CRL_FILES, readLevels } from "../../device/revocation/stored-crl.js";
 import { checkedMemoryPath, joinHeadMemories, verifierHeadFile } from "../../device/revocation/head-file.js";
-import { HEAD_FILE, readDeviceFiles } from "../../device/store.js";
+import { HEAD_FILE, damagedFile, readDeviceFiles } from "../../device/store.js";
 import type { CommandContext } from "../../terminal/command.js";
 
 interface MemoryOptions {
@@ -57,7 +57,7 @@ export async function commandMemory(
  * show the revocation of a single certificate. A CRL has serials and not words, so the memory of heads cannot hold it.
  * @param head that of the accepted proof
  * @param receivedAt a revocation after this time does not count
- * @throws Refusal `head-rollback` or `revoked`
+ * @throws Refusal `head-rollback` or `revoked`; SwarmkeepError `device-folder-damaged`
  */
 export async function checkStoredCrl(
   context: CommandContext,
@@ -67,9 +67,9 @@ export async function checkStoredCrl(
 ): Promise<void> {
   const device = await deviceFolder(context, trust);
   if (device === undefined) return;
-  const stored = await storedCrl({ folder: { file: (name) => join(device, name) } });
+  const stored = await crlIn(device);
   if (stored === undefined) return;
-  const { number, thisUpdate, entries } = decodeCrl(stored);
+  const { number, thisUpdate, entries } = stored;
   const entry = entries.find((one) => equalBytes(one.serial, serial) && one.revoked <= receivedAt);
   if (entry === undefined) return;
   if (thisUpdate < head.issued) {
@@ -80,6 +80,16 @@ export async function checkStoredCrl(
     "head-rollback",
     `head ${head.number} is older than CRL ${number}, which was seen before, and device ${index} has been revoked or held since`,
   );
+}
+
+/** A damaged list is an error, since it may have had the certificate. */
+async function crlIn(folder: string): Promise<ReturnType<typeof decodeCrl> | undefined> {
+  const list = (await readLevels({ file: (name) => join(folder, name) })).at(-1);
+  try {
+    return list && decodeCrl(list);
+  } catch (error) {
+    throw error instanceof Refusal ? damagedFile(join(folder, CRL_FILES[0]), error) : error;
+  }
 }
 
 /** Returns the data folder, if it is that of a device of this mesh. */
