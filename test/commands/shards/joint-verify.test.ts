@@ -83,7 +83,7 @@ describe("the bundle and proof for a joint signature", () => {
       await rm(file("used"), { force: true });
       expectSentence(await ended(), "refused", "key-ended");
       expectSentence(await ended(`--received-at=${now}`), "refused", "key-ended");
-      for (const time of ["", "yesterday", `${now + 86_400}`])
+      for (const time of ["", "yesterday", "2020-01-15.5", `${now + 86_400}`])
         expectSentence(await ended(`--received-at=${time}`), "usage", "bad-time");
       expect(existsSync(file("used"))).to.equal(false);
       expect(await ended(`--received-at=${now - 3_600}`)).to.include({ code: 0 });
