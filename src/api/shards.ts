@@ -72,10 +72,10 @@ export { MAXIMUM_ONE_TIME_KEYS } from "../shards/core/joint/settings.js";
 export { type JointClaims, type JointEntry, decodeJointEntry } from "../shards/core/joint/entry.js";
 export { type JointSigner, type JointVerification, verifyJointSignature } from "../shards/keys/joint-signature.js";
 export { holdersOf } from "../shards/keys/placement.js";
+export { checkMapTime } from "../shards/core/shard-map.js";
 export {
   type FetchShard,
   type FetchedShards,
-  checkMapTime,
   fetchShards,
   refusalOfAll,
   withSeed,

@@ -79,6 +79,14 @@ describe("opening with an owner's key", () => {
     expect(await codeOf(open(data, { requireOrigin: "proven" } as OwnerOpenOptions))).to.equal("expectation-missing");
   });
 
+  it("a bundle that the owner's program has outlived proves no origin, and still shows a forgery", async () => {
+    const outlived = { ...mesh, trust: { ...mesh.trust, validity: { notAfter: 1 } } };
+    const [data, forged] = [await sealedJointly(), await sealedJointly({ isCertified: false })];
+    expect(await open(data, { mesh: outlived })).to.include({ origin: "unproven" });
+    expect(await codeOf(open(data, { mesh: outlived, device: 7 }))).to.equal("origin-unproven");
+    expect(await codeOf(open(forged, { mesh: outlived }))).to.equal("origin-forged");
+  });
+
   it("results and errors state an unproven device only as a claim", async () => {
     const data = await sealedJointly();
     const found = await open(data);

@@ -7,7 +7,7 @@ import { CLAIM, CLOCK_SKEW_SECONDS, COSE_ALG, COSE_TYP } from "../../base/statem
 import { refused } from "../../base/statements/errors.js";
 import { when } from "../../base/statements/time.js";
 import { clockTime } from "../../base/statements/verifier-time.js";
-import type { CertificateTrust } from "./certificate.js";
+import { type CertificateTrust, checkTrustEnd } from "./certificate.js";
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../base/encoding/cose.js";
 import { type DeviceKey, coseKey, readCoseKey } from "../../base/encoding/cose-key.js";
@@ -187,7 +187,9 @@ export function verifyAttestationRecord(
   bls: SwarmSignatures,
 ): AttestationRecord {
   checkExpectation(expected);
-  const record = authenticRecord(encoded, trust, clockTime(now), bls);
+  const time = clockTime(now);
+  checkTrustEnd(trust, time);
+  const record = authenticRecord(encoded, trust, time, bls);
   expectAttested(record, expected);
   expectPassed(record);
   return record;

@@ -148,7 +148,7 @@ export interface MeshTrust extends CertificateTrust, HeadTrust, MeshFacts {
   readonly generations: readonly KnownGeneration[];
   /**
    * Validity of the root certificate and of its certificate for the newest keys, which `verifyBundle` has checked.
-   * The checks of certificates, presentations and messages refuse everything after its end.
+   * The checks of certificates, presentations, messages and claims refuse everything after its end.
    */
   readonly validity: Validity;
   readonly committee: CommitteeList | undefined;

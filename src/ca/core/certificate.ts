@@ -188,7 +188,7 @@ export function checkValidity(
   }
 }
 
-/** Refuses all certificates once the bundle has expired, which a verifier can outlive. @throws Refusal `expired` */
+/** Refuses all that the committee has signed once the bundle has expired, which a verifier can outlive. @throws Refusal `expired` */
 export function checkTrustEnd({ validity }: Pick<CertificateTrust, "validity">, now: number): void {
   if (validity === undefined || now <= validity.notAfter) return;
   const problem = `the trust bundle expired at ${when(validity.notAfter)}, and the current time is ${when(now)}`;

@@ -17,7 +17,7 @@ import { existsSync } from "node:fs";
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, list, tuple, uint } from "../../base/encoding/reader.js";
 import { restoredAt } from "../../base/runtime/data-folder.js";
-import type { ShardMapTerms } from "../../shards/core/shard-map.js";
+import { type ShardMapTerms, checkMapTime } from "../../shards/core/shard-map.js";
 import { eraseFile, readIfPresent, replaceErasing, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -32,7 +32,7 @@ import {
   decodePlacedEntry,
 } from "../../shards/keys/entry.js";
 import { ShardError } from "../../shards/core/errors.js";
-import { type FetchedShards, checkMapTime, withSeed } from "../../shards/keys/reconstruct.js";
+import { type FetchedShards, withSeed } from "../../shards/keys/reconstruct.js";
 import type { InForce, KeyAccess, RebuildOptions, Retaining } from "../../shards/client/key-user.js";
 import { durableBudget, setCountersAside, takeNumbers } from "./shard-counters.js";
 import { DeviceMaster, type LeaveOwner } from "./device-master.js";

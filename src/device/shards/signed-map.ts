@@ -4,11 +4,12 @@ import { decodeCertificate } from "../../ca/core/certificate.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import {
   type ShardMapTerms,
+  authenticShardMap,
+  checkMapTime,
   decodeShardMap,
   decodeShardMapPayload,
   encodeShardMap,
   shardMapToSign,
-  verifyShardMap,
 } from "../../shards/core/shard-map.js";
 import { SHARD_PATH } from "../../shards/core/paths.js";
 import { coseStatementDigest } from "../../committee/core/evidence.js";
@@ -18,7 +19,6 @@ import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.j
 import { seconds } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { ShardError } from "../../shards/core/errors.js";
-import { checkMapTime } from "../../shards/keys/reconstruct.js";
 import type { UseOptions } from "../../shards/client/key-user.js";
 import { MAP_FILE } from "./shard-recovery.js";
 import type { DeviceStore } from "../store.js";
@@ -54,7 +54,7 @@ export function signedMaps(
     });
   };
   const verified = (encoded: Uint8Array): ShardMapTerms =>
-    expectOwn(verifyShardMap(encoded, mesh.trust, seconds(clock), checks.bls));
+    expectOwn(authenticShardMap(encoded, mesh.trust, seconds(clock), checks.bls));
   /**
    * Reads the cached map and, if it no longer verifies, the reason. The group keys may have been replaced since it was
    * signed.

@@ -7,6 +7,7 @@ import { encapsulatedKey, hpkeOpen, hpkeOpenAgreed } from "../../base/runtime/hp
 import { wipe } from "../../base/runtime/kdf.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { clockTime } from "../../base/statements/verifier-time.js";
+import { checkTrustEnd } from "../../ca/core/certificate.js";
 import { ShardError } from "../../shards/core/errors.js";
 import type { JointEntry } from "../../shards/core/joint/entry.js";
 import { type JointOrigin, type JointTrust, verifyJointEntry } from "../../shards/core/joint/verify-entry.js";
@@ -136,8 +137,10 @@ function doubtOf(
 ): Omit<ClaimedOrigin, "claimed"> | undefined {
   if (!mesh || !("trust" in mesh)) return { origin: "unproven", reason: mesh?.reason ?? "no trust bundle was given" };
   try {
-    const { origin } = verifyJointEntry(signed, mesh.trust, clockTime(mesh.now), mesh.bls);
+    const now = clockTime(mesh.now);
+    const { origin } = verifyJointEntry(signed, mesh.trust, now, mesh.bls);
     if (mesh.reason !== undefined) return { origin: "unproven", reason: mesh.reason };
+    checkTrustEnd(mesh.trust, now);
     if (origin === "proven") return undefined;
     return { origin, reason: `the key was certified by the retired group keys of generation ${generation}` };
   } catch (error) {

@@ -6,7 +6,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { COSE_ALG, COSE_TYP } from "../../base/statements/cose.js";
-import type { CertificateTrust } from "../../ca/core/certificate.js";
+import { type CertificateTrust, checkTrustEnd } from "../../ca/core/certificate.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { listedEndpoint } from "../../ca/core/committee-list.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../base/encoding/cose.js";
@@ -15,7 +15,9 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
 import { keysOf } from "../../committee/core/succession.js";
 import { compareBytes } from "../../base/crypto/bytes.js";
-import { type VerifierTime, verifierTime } from "../../base/statements/verifier-time.js";
+import { when } from "../../base/statements/time.js";
+import { type VerifierTime, clockTime, verifierTime } from "../../base/statements/verifier-time.js";
+import { ShardError } from "./errors.js";
 
 /** A holder of shards. */
 export interface Holder {
@@ -197,10 +199,11 @@ export function decodeShardMap(
 }
 
 /**
- * Returns the map if the committee signed it. The caller has to check its validity period.
- * @param now decides whether a map signed by the previous group keys is still accepted: seconds since 1970, undefined
- * for the system's time, or `"unknown"` on a device without a clock
- * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown` or `bad-signature`
+ * Returns the map if the committee signed it, and it is in force or in its grace period.
+ * @param now seconds since 1970, undefined for the system's time, or `"unknown"` on a device without a clock, which
+ * cannot check the map's period
+ * @throws Refusal `malformed`, `wrong-kind`, `generation-old`, `generation-unknown`, `bad-signature` or `expired`;
+ * SwarmkeepError `map-pending`, `map-ended`
  * @example
  * ```ts
  * const payload = shardMapPayload(map);
@@ -214,10 +217,48 @@ export function verifyShardMap(
   now: VerifierTime | undefined,
   bls: SwarmSignatures,
 ): ShardMapTerms {
+  const time = verifierTime(now);
+  const terms = authenticShardMap(encoded, trust, time, bls);
+  if (time === "unknown") return terms;
+  checkTrustEnd(trust, time);
+  checkMapTime(terms, time);
+  return terms;
+}
+
+/** Returns a map that the committee signed, whatever its period. @throws Refusal */
+export function authenticShardMap(
+  encoded: Uint8Array,
+  trust: CertificateTrust,
+  now: VerifierTime,
+  bls: SwarmSignatures,
+): ShardMapTerms {
   const { payload, signature, ...terms } = decodeShardMap(encoded);
-  const keys = keysOf(terms.generation, trust, verifierTime(now));
+  const keys = keysOf(terms.generation, trust, now);
   if (!bls.verify(keys.bls, shardMapToSign(trust.externalAad, payload), signature)) {
     throw new Refusal("bad-signature", "the shard map is not signed by the group key of this mesh, chain and contract");
   }
   return terms;
+}
+
+/**
+ * Checks whether a device may use a map now.
+ * @param time seconds since 1970; by default the system's time
+ * @throws ShardError `map-pending`, `map-ended`
+ * @example
+ * ```ts
+ * checkMapTime(map, map.validFrom); // => undefined
+ * checkMapTime(map, map.validFrom - 1); // throws "map-pending"
+ * ```
+ */
+export function checkMapTime({ version, validFrom, validUntil, graceSeconds }: ShardMapTerms, time?: number): void {
+  const now = clockTime(time);
+  const details = { version, validFrom, validUntil, graceSeconds, now };
+  if (now < validFrom)
+    throw new ShardError("map-pending", `version ${version} of the shards begins at ${when(validFrom)}`, details);
+  if (now < validUntil + graceSeconds) return;
+  throw new ShardError(
+    "map-ended",
+    `version ${version} of the shards ended at ${when(validUntil + graceSeconds)}`,
+    details,
+  );
 }

@@ -4,6 +4,7 @@ import type { SwarmSignatures } from "../../base/encoding/signatures.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
 import { clockTime, receiptTime } from "../../base/statements/verifier-time.js";
+import { checkTrustEnd } from "../../ca/core/certificate.js";
 import { type DrlHead, type HeadTrust, type ProofVerifier, decodeDrlProof, verifyDrlProof } from "../../ca/core/drl.js";
 import type { GraceUsed } from "../../ca/core/grace.js";
 import { ShardError } from "../core/errors.js";
@@ -41,7 +42,7 @@ export interface JointSigner extends Required<OneTimeSigner> {
  * Verifies a one-time signature of joint shards offline, and returns its signer. Only `verifyDeviceSignature` of
  * `swarmkeep/contracts` also sees invalidated or shortened versions, and limits.
  * @param digest result of `messageDigest`
- * @throws Refusal `wrong-kind`, `malformed`, `generation-old`, `generation-unknown`, and as `verifyDrlProof`;
+ * @throws Refusal `wrong-kind`, `malformed`, `expired`, `generation-old`, `generation-unknown`, and as `verifyDrlProof`;
  *   SwarmkeepError `expectation-missing`, `bad-time`, `bad-signature`, `wrong-signer`;
  *   ShardError `map-pending`, `key-ended`, `key-used`
  * @example
@@ -58,6 +59,7 @@ export function verifyJointSignature(
   checkExpectedSigner(verification);
   const { trust, checks, drlProof, used } = verification;
   const now = clockTime(verification.now);
+  checkTrustEnd(trust, now);
   const signer = certifiedSigner(signature, digest, { trust, now, bls: checks.bls }, verification);
   const proof = decodeDrlProof(drlProof);
   const grace = verifyDrlProof(proof, signer.device, { ...verification, now, receivedAt: undefined });

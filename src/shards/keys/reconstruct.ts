@@ -6,7 +6,6 @@ import type { Holder, ShardMapTerms } from "../core/shard-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { GatherError, gather } from "../../committee/core/gather.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import { when } from "../../base/statements/time.js";
 import { sha256, wipe } from "../../base/runtime/kdf.js";
 import { ENTRY_INDEX, type ShardContext, deviceShardKeys, shardId } from "./derivation.js";
 import { type ShardEntry, checkEntry, decodePlacedEntry } from "./entry.js";
@@ -27,27 +26,6 @@ export interface FetchedShards {
   readonly placed: Uint8Array;
   /** Sealed shards, verified against the entry, by index. */
   readonly sealed: ReadonlyMap<number, Uint8Array>;
-}
-
-/**
- * Checks whether a device may use a map now.
- * @throws ShardError `map-pending`, `map-ended`
- * @example
- * ```ts
- * checkMapTime(map, map.validFrom); // => undefined
- * checkMapTime(map, map.validFrom - 1); // throws "map-pending"
- * ```
- */
-export function checkMapTime({ version, validFrom, validUntil, graceSeconds }: ShardMapTerms, now: number): void {
-  const details = { version, validFrom, validUntil, graceSeconds, now };
-  if (now < validFrom)
-    throw new ShardError("map-pending", `version ${version} of the shards begins at ${when(validFrom)}`, details);
-  if (now < validUntil + graceSeconds) return;
-  throw new ShardError(
-    "map-ended",
-    `version ${version} of the shards ended at ${when(validUntil + graceSeconds)}`,
-    details,
-  );
 }
 
 /**

@@ -135,6 +135,12 @@ describe("anonymous credentials", () => {
       );
     });
 
+    it("a verifier that has outlived its bundle accepts no anonymous presentation", () => {
+      const outlived = { ...trust, validity: { notAfter: notBefore - 1 } };
+      const code = codeOfCall(() => verifyAnonymousPresentation(presentation, expected, outlived, notBefore, blstBls));
+      expect(code).to.equal("expired");
+    });
+
     it("needs the swarm's signature over the key, in this mesh and generation", () => {
       const elsewhere = { ...trust, externalAad: seed("other mesh") };
       expect(codeOfCall(() => verify(presentation, {}, NOW, elsewhere))).to.equal("bad-signature");

@@ -83,6 +83,13 @@ describe("an attestation record", () => {
     }
   });
 
+  it("a verifier that has outlived its bundle accepts no record", () => {
+    const outlived = { ...trust, validity: { notAfter: NOW - 1 } };
+    expect(codeOfCall(() => verifyAttestationRecord(recordOf(), EXPECTED, outlived, NOW, checks.bls))).to.equal(
+      "expired",
+    );
+  });
+
   it("a verifier without a time judges a record by the system's clock", () => {
     const at = (time: number): string => {
       const clock = mock.method(Date, "now", () => 1000 * time);

@@ -71,7 +71,12 @@ async function validCalls(): Promise<Record<string, Call>> {
   const revocation = await verify.signDeviceRevocation(revoking, device, externalAad);
   const renewing = { ...enrolRequest, kind: verify.REQUEST_KIND.renew, key: device.key, certificate };
   const renewal = verify.decodeRequest(await verify.signRequest(renewing, device, externalAad));
-  const terms = verify.shardMapPayload({ ...sampleTerms, generation: trust.generation });
+  const terms = verify.shardMapPayload({
+    ...sampleTerms,
+    generation: trust.generation,
+    validFrom: now,
+    validUntil: now + 60,
+  });
   const map = verify.encodeShardMap(
     terms,
     fixtures.groupSign(verify.COSE_ALG.bls, verify.shardMapToSign(externalAad, terms)),
@@ -230,11 +235,20 @@ describe("the checks of swarmkeep/verify", () => {
   });
 
   it("a verifier that has outlived its bundle accepts no device", () => {
-    for (const name of ["verifyPresentation", "verifyMessage", "verifyCertificate", "verifyDeviceCertificate"]) {
-      const until = (notAfter: number): string =>
-        outcome(name, { trust: { ...fixtures.trust, meshId, validity: { notAfter } } });
+    const certificates = ["verifyCertificate", "verifyDeviceCertificate", "verifyMemberCertificate"];
+    for (const name of ["verifyPresentation", "verifyMessage", "verifyShardMap", ...certificates]) {
+      const until = (notAfter: number): string => {
+        const trust = { ...fixtures.trust, meshId, validity: { notAfter } };
+        return outcome(name, { trust, rekeyed: trust });
+      };
       expect([until(NOW), until(NOW - 1)], name).to.deep.equal(["accepted", "expired"]);
     }
+  });
+
+  it("a verifier accepts a shard map only from its start to the end of its grace period", () => {
+    const end = NOW + 60 + sampleTerms.graceSeconds;
+    const found = [NOW - 1, NOW, end - 1, end].map((time) => outcome("verifyShardMap", { now: undefined }, time));
+    expect(found).to.deep.equal(["map-pending", "accepted", "accepted", "map-ended"]);
   });
 
   it("a request under the previous group keys is refused after the transition period", () => {

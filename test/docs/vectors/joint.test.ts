@@ -49,6 +49,7 @@ describe("the vectors of joint shards, in the library", () => {
       for (const name of ["now", "receivedAt"]) expect(codeWith({ [name]: bad }), name).to.equal("bad-time");
       for (const name of ["device", "fleetId"]) expect(codeWith({ [name]: bad }), name).to.equal("wrong-signer");
     }
+    expect(codeWith({ trust: { ...values.trust, validity: { notAfter: VALID.now - 1 } } })).to.equal("expired");
     expect(codeWith({ receivedAt: VALID.now + 61 })).to.equal("bad-time");
     for (const name of ["trust", "drlProof", "checks", "digest"])
       expect(codeWith({ [name]: undefined }), name).not.to.equal("done");

@@ -1,7 +1,7 @@
 /** Invalid shards, entries and maps of all kinds lead to the correct seed or an error, and never to another seed. */
 import { expect } from "chai";
 
-import type { Holder, ShardMapTerms } from "../../../src/shards/core/shard-map.js";
+import { type Holder, type ShardMapTerms, checkMapTime } from "../../../src/shards/core/shard-map.js";
 import { hmac } from "../../../src/base/runtime/kdf.js";
 import {
   ENTRY_INDEX,
@@ -16,7 +16,7 @@ import { ShardError } from "../../../src/shards/core/errors.js";
 import { type GeneratedDevice, generateDevice } from "../../../src/shards/keys/generate.js";
 import { oneTimeRoot } from "../../../src/shards/keys/one-time-keys.js";
 import { holdersOf } from "../../../src/shards/keys/placement.js";
-import { type FetchShard, checkMapTime, fetchShards, withSeed } from "../../../src/shards/keys/reconstruct.js";
+import { type FetchShard, fetchShards, withSeed } from "../../../src/shards/keys/reconstruct.js";
 import { SCHEME, type Sharing } from "../../../src/shards/keys/splitting.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 

@@ -18,7 +18,7 @@ import {
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { clockTime } from "../../../base/statements/verifier-time.js";
 import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
-import type { CertificateTrust } from "../../../ca/core/certificate.js";
+import { type CertificateTrust, checkTrustEnd } from "../../../ca/core/certificate.js";
 import { MAXIMUM_PERIOD_LENGTH, decodePeriod, timesOf, verifyPeriod } from "./credential-period.js";
 import { bytes, tuple } from "../../../base/encoding/reader.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
@@ -171,7 +171,9 @@ export function verifyAnonymousPresentation(
       details: { expected: bytesToHex(expected.policy), found: bytesToHex(policy) },
     });
   }
-  const { key, period } = verifyPeriod(presented.period, trust, clockTime(now), bls);
+  const time = clockTime(now);
+  checkTrustEnd(trust, time);
+  const { key, period } = verifyPeriod(presented.period, trust, time, bls);
   if (!verifyCredentialProof(proof, { key: decodeCredentialKey(key), claim: claimOf(policy, period), context })) {
     throw new Refusal("bad-signature", "the proof is not valid for this audience, session key and challenge", {
       advice: "Check that holder and verifier use the same three values. If they do, the presentation is forged.",

@@ -14,7 +14,7 @@ import { clockTime } from "../../../base/statements/verifier-time.js";
 import type { AttestationRecord } from "../../../ca/core/attestation-record.js";
 import { type ExpectedAttestation, checkExpectation, expectAttested } from "../../../ca/core/expected-attestation.js";
 import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
-import type { CertificateTrust } from "../../../ca/core/certificate.js";
+import { type CertificateTrust, checkTrustEnd } from "../../../ca/core/certificate.js";
 import { bytesToSign, decodeSignedObject, encodeSignedObject } from "../../../base/encoding/cose.js";
 import { coseKey, readCoseKey } from "../../../base/encoding/cose-key.js";
 import { bytes, expectAscending, list, text, tuple, uint } from "../../../base/encoding/reader.js";
@@ -112,6 +112,7 @@ export function verifyClaimDisclosure(
 ): DisclosedClaims {
   checkExpectation(expected);
   const now = clockTime(time);
+  checkTrustEnd(trust, now);
   const { signed, openings } = readDisclosure(decodeCbor(encoded, "disclosure", LIMITS), "disclosure");
   const names = openings.map(({ name }) => name);
   expectAscending(names, "disclosure.openings");

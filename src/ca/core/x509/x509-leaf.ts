@@ -328,11 +328,13 @@ export function decodeMemberCertificate(encoded: Uint8Array): MemberCertificate 
  */
 export function verifyMemberCertificate(
   encoded: Uint8Array,
-  trust: X509Trust,
+  trust: X509Trust & Pick<CertificateTrust, "validity">,
   now: number | undefined,
   signatures: DeviceSignatures,
 ): MemberCertificate {
-  return trusted(decodeMemberCertificate(encoded), trust, now, signatures);
+  const time = clockTime(now);
+  checkTrustEnd(trust, time);
+  return trusted(decodeMemberCertificate(encoded), trust, time, signatures);
 }
 
 // ---- Both ----------------------------------------------------------------------------------------------------------
