@@ -111,8 +111,9 @@ describe("a device's memory of heads", () => {
   it("a command accepts no device while the agent's CRL is damaged", async () => {
     await writeFile(join(device, "crl.der"), "damaged");
     expect(await verdicts()).to.deep.equal(Array(3).fill("device-folder-damaged"));
+    serve(40, neighbour);
     await withAgent(device, (agent) => agent.crl());
-    expect(await verdicts()).to.deep.equal(ACCEPTED);
+    expect(await verdicts()).to.deep.equal(REFUSED);
   });
 
   it("a newer proof ends a hold in the agent's CRL, but not the revocation of a certificate", async () => {
