@@ -41,6 +41,8 @@ const OLD = releasedVersion(process.env["SWARMKEEP_SOAK_UPGRADE"]);
 const SHARES_CRLS = OLD.version !== "0.1.0";
 /** 0.1.0 refuses an EST renewal that repeats the certificate's URI. */
 const REPEATS_NAMES = OLD.version !== "0.1.0";
+/** Profiles came with 0.7.0, so only earlier members and agents stand in their way. */
+const LACKS_PROFILES = /^0\.[1-6]\./.test(OLD.version);
 const MEMBERS = 4;
 const ROUNDS = 6;
 /** EST devices that come to one member at once. */
@@ -192,9 +194,11 @@ function scenario(): void {
   it("serves both agents and EST with one new member", () => upgrade(1));
   it("serves both agents and EST with two new members", () => upgrade(2));
 
-  it("refuses a profile while two members are old", async () => {
-    expect((await changeProfile("client")).stderr).to.contain("(members-outdated)");
-  });
+  if (LACKS_PROFILES) {
+    it("refuses a profile while two members are old", async () => {
+      expect((await changeProfile("client")).stderr).to.contain("(members-outdated)");
+    });
+  }
 
   it("revokes devices of each kind with two members of each version", async () => {
     const agents = [...renewed];
@@ -230,14 +234,16 @@ function scenario(): void {
   it("serves both agents and EST with three new members", () => upgrade(3));
   it("lists the revoked devices in the CRLs of three new members", () => expectListedBy(mesh.validators.slice(0, 3)));
 
-  it("renews only an updated agent under a profile, and the released one again once that is undone", async () => {
+  it("renews under a profile only an agent that knows profiles, and the released one again once that is undone", async () => {
     const device = enrolled[0] as AgentDevice;
     const files = async () => (await readDeviceFiles(device.path)).x509 ?? "";
     const purposes = async () => new X509Certificate(await files()).keyUsage;
     const before = await files();
     expect(await changeProfile("client")).to.include({ code: 0 });
-    expect(await device.refusal()).to.equal("agent-outdated");
-    expect(await files()).to.deep.equal(before);
+    if (LACKS_PROFILES) {
+      expect(await device.refusal()).to.equal("agent-outdated");
+      expect(await files()).to.deep.equal(before);
+    }
     expect(await changeProfile("peer")).to.include({ code: 0 });
     await expectCertified(device, "renew", "bls");
     expect(await purposes()).to.have.length(2);
