@@ -189,6 +189,23 @@ export async function policyOfDevice(log: OpenLog, device: number): Promise<Uint
 }
 
 /**
+ * Refuses a device that is revoked or held now, since its record may be from before a theft or a failed attestation.
+ * @throws SwarmkeepError `revoked`, `on-hold`; LedgerError
+ */
+export async function expectNotExcluded({ ledger, address }: OpenLog, device: number): Promise<void> {
+  if (await ledger.contracts.revocations.isRevoked(device)) {
+    throw refused("revoked", `device ${device} is revoked or held`, "Do not trust the device.", { index: device });
+  }
+  if (!(await AttestationLog__factory.connect(address, ledger.endpoint.provider).isHeld(device))) return;
+  throw refused(
+    "on-hold",
+    `device ${device} has failed an attestation, or missed its deadline`,
+    "Do not trust the device until it has passed an attestation.",
+    { index: device },
+  );
+}
+
+/**
  * Looks up a fleet's current appraisal policy by its SHA-256 in the projection. Returns the encoded policy in hex.
  * @throws LedgerError
  */

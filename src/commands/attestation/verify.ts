@@ -1,7 +1,12 @@
 /** `attest verify`: verifies that a device has passed a policy, which the verifier or the device's fleet has chosen. */
 import type { Command } from "commander";
 
-import { batchWith, policyOfDevice, withAttestationLog } from "../../attestation/client/attestation-log.js";
+import {
+  batchWith,
+  expectNotExcluded,
+  policyOfDevice,
+  withAttestationLog,
+} from "../../attestation/client/attestation-log.js";
 import { LEAVES_BYTES } from "../../attestation/core/attestation-chain.js";
 import { ATTESTATION_PATH } from "../../attestation/core/paths.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -33,21 +38,30 @@ interface VerifyOptions extends TrustOptions {
   readonly log?: string;
 }
 
+const UNCHECKED = "\nNot checked: whether the device has since been revoked or held. --log asks the ledger.";
+
 export function registerVerify(group: Command): void {
   withTrustOptions(group.command("verify"))
     .description("verify a record; exits with 0 if the device satisfied the policy, else 4")
     .argument("<record>", "the record; - is the standard input")
     .requiredOption("--device <index>", "the machine's device")
     .option("--policy <file>", "the appraisal policy that it has to satisfy; with --log, by default that of its fleet")
-    .option("--log <file>", "accept only records that are in the log on the ledger of this mesh file")
+    .option(
+      "--log <file>",
+      "accept only records that are in the log on the ledger of this mesh file, of a device that is not revoked or held",
+    )
     .action(action(verify));
 }
 
 async function verify(context: CommandContext, options: VerifyOptions, file = ""): Promise<void> {
   const device = parseCount(options.device, "--device");
   const policy = options.policy === undefined ? undefined : await readPolicyDigest(options.policy);
+  const isLedgerChecked = options.log !== undefined;
   const print = (facts: ReturnType<typeof describeRecord>): void =>
-    context.print(facts, `accepted\n${describe(facts, "  ")}`);
+    context.print(
+      { ...facts, isLedgerChecked },
+      `accepted\n${describe(facts, "  ")}${isLedgerChecked ? "" : UNCHECKED}`,
+    );
   if (options.log === undefined) {
     if (policy === undefined) throw policyMissing();
     const encoded = await readObject(file);
@@ -56,6 +70,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
   const [encoded, setting] = [await readObject(file), await commandTrust(context, options)];
   const logged = await withAttestationLog(await readMeshFile(options.log), async (log) => {
     const record = passedRecord(encoded, { device, policy: policy ?? (await policyOfDevice(log, device)) }, setting);
+    await expectNotExcluded(log, device);
     const batch = await batchWith(log, record, decodeAttestationRecord(encoded).payload, (number, read) =>
       fetchFromAny(setting.endpoints, `${ATTESTATION_PATH.leaves}/${number}`, read, LEAVES_BYTES),
     );

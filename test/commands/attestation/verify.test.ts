@@ -32,6 +32,7 @@ import {
 import { EXIT, type Outcome, expectSentence } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { withLog } from "../../contracts/attestation-log-fixture.js";
+import { FIRST_BATCH } from "../../contracts/move-fixture.js";
 import { type Served, serve } from "../../ledger/support/serve.js";
 
 const OWN = { policy: seed("the machine's own policy") };
@@ -89,7 +90,7 @@ describe("attest verify", () => {
   });
 
   it("`attest verify` accepts only a pass of the named device under the named policy", async () => {
-    expect((await verify({}, device(), policy())).stdout).to.match(/^accepted/);
+    expect((await verify({}, device(), policy())).stdout).to.match(/^accepted[^]*\nNot checked: .* revoked/);
     expectSentence(await verify(OWN, device(), policy()), "refused", "other-policy");
     expectSentence(await verify({ index: 8 }, device(), policy()), "refused", "other-device");
     expectSentence(await verify({ issued: 1, expires: 2 }, device(), policy()), "refused", "expired");
@@ -123,6 +124,8 @@ describe("attest verify", () => {
     // The last check, since this log has no batch.
     expectSentence(await verify({}, device(), log()), "refused", "not-logged");
     expectSentence(await verify({}, device(), `--log=${file("mesh without log")}`), "usage", "no-attestation-log");
+    await made.mesh.revocations.connect(made.mesh.registrar).hold(FIRST_BATCH, [0], [1n << 7n]);
+    expectSentence(await verify({}, device(), log()), "refused", "revoked");
     isLedgerDown = true;
     expect(await verify({}, device(), policy(), log())).to.include({ code: EXIT.network, stdout: "" });
   });
