@@ -142,7 +142,9 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
         ]
       : describeSigner(signer, expected.receivedAt);
   const { head, grace, ...facts }: Partial<Signer> = signer ?? {};
-  const checked = { isSignerChecked: signer !== undefined, isLedgerChecked: mesh !== undefined };
+  const isReuseChecked = used !== undefined;
+  const checked = { isSignerChecked: signer !== undefined, isLedgerChecked: mesh !== undefined, isReuseChecked };
+  const reuse = isReuseChecked ? "for the first time" : "whose earlier use only --used would show";
   context.print(
     {
       verified: true,
@@ -152,7 +154,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file = ""
       ...(head && { head: describeHead(head) }),
       ...describeGrace(grace),
     },
-    [`good: signed once, with key ${signed.index} of ${signed.count}`, ...lines].join("\n"),
+    [`good: signed with key ${signed.index} of ${signed.count}, ${reuse}`, ...lines].join("\n"),
   );
 }
 

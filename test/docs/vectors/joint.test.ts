@@ -120,7 +120,7 @@ describe("the vectors of joint shards, in `shards verify`", () => {
     const { stdout, stderr } = await offline(VALID, ...used, "--device", "260", "--fleet", "1");
     expect(stderr).to.equal("");
     expect(stdout).to.match(
-      /^good.*\ndevice +260 of fleet 1.*\nversion +2, period 3 .*\nnot proven .*invalidated.*\n$/,
+      /^good.*for the first time\ndevice +260 of fleet 1.*\nversion +2, period 3 .*\nnot proven .*invalidated.*\n$/,
     );
     expectSentence(await offline(VALID, ...used), "refused", "key-used");
     const other = JSON.parse((await offline(named("a P-256 key"), ...used, "--json")).stdout) as object;
@@ -145,7 +145,7 @@ describe("the vectors of joint shards, in `shards verify`", () => {
     expect((await run(VALID, ...trust(), "--fleet=1")).stderr).to.contain("drl proof --device 260");
     expectSentence(await offline(named("the entry in the registrar's form")), "refused", "wrong-kind");
     const root = ["--one-time-root", bytesToHex(verify(jointValues()).root)];
-    expect((await run(VALID, ...root)).stdout).to.match(/^good.*\nnot proven +whose root/);
+    expect((await run(VALID, ...root)).stdout).to.match(/^good.*only --used would show\nnot proven +whose root/);
     for (const words of [root, ["--mesh", "mesh.json"], ["--scope", "geo:u33"]]) {
       expectSentence(await offline(VALID, ...words), "usage", "option-conflict");
     }
