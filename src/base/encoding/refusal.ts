@@ -78,7 +78,8 @@ const ADVICE: Readonly<Record<RefusalCode, string>> = {
   revoked: "Do not admit the device. Its registrar knows the reason for the revocation.",
   "not-listed": "The sender has to fetch a proof for its own index.",
   "wrong-challenge": "Answer the challenge of the current connection.",
-  "wrong-audience": "Answer with the audience that the verifier expects.",
+  "wrong-audience":
+    "Give the verifier its own audience, by `audience` or --audience. The device has to answer with the same one.",
   "wrong-certificate": "Send the certificate with which the answer was made.",
   "wrong-class": "Use a gateway-class device; the class is set in the registrar's manifest.",
   "out-of-scope": "Request a certificate for the required scope, or for one within it.",

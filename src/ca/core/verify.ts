@@ -1,5 +1,6 @@
 /** Verifies a presentation: whether it proves the identity of a device of this mesh, here and now. */
 import { sha256 } from "@noble/hashes/sha2.js";
+import { isBytes } from "@noble/hashes/utils.js";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import {
@@ -130,6 +131,7 @@ function refuseListed(proof: DrlProof, index: number, verifier: ProofVerifier): 
 }
 
 function checkAddressee(answer: Answer, request: VerificationRequest, certificate: Uint8Array): void {
+  if (!isBytes(request.challenge)) throw new Refusal("wrong-challenge", "the verifier has not passed its `challenge`");
   if (!equalBytes(answer.challenge, request.challenge)) {
     throw new Refusal("wrong-challenge", "the presentation answers another challenge: it may be a replay");
   }

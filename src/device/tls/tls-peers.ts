@@ -43,11 +43,14 @@ export function peerNames(expected: ExpectedPeers | undefined): readonly PeerNam
   };
   if (names.length > 0 && names.every(isNamed)) return names;
   const given = inspect(expected, { breakLength: Infinity }).slice(0, 200);
-  throw new SwarmkeepError(`the expected peer is ${given}, which names no scope, device or host`, {
-    kind: "usage",
-    code: "peer-not-named",
-    advice: 'Give a scope such as "grp:local/brokers", `{ device: 7 }`, `{ host: "broker.example.com" }` or a list.',
-  });
+  throw new SwarmkeepError(
+    `the expected peer ${given} needs a valid scope, device or host, and no other or undefined field`,
+    {
+      kind: "usage",
+      code: "peer-not-named",
+      advice: 'Give a scope such as "grp:local/brokers", `{ device: 7 }`, `{ host: "broker.example.com" }` or a list.',
+    },
+  );
 }
 
 /** Returns the reason to refuse a certificate that TLS has verified, unless it matches one of `names`. */

@@ -259,6 +259,10 @@ describe("the checks of swarmkeep/verify", () => {
     }
   });
 
+  it("a verifier that passes no challenge gets a refusal with a code", () => {
+    expect(outcome("verifyPresentation", { challenge: undefined })).to.equal("wrong-challenge");
+  });
+
   it("nextBundle does not start afresh from a last bundle of another type", () => {
     const bundle = calls["nextBundle"]?.values["bundle"] as Uint8Array;
     for (const last of [bundle.slice().buffer, fixtures.hex(bundle), [...bundle], { bundle }, "", NaN]) {
