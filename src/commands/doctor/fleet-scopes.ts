@@ -60,19 +60,23 @@ async function foreignScopes(fleet: Fleet, fleets: readonly Fleet[], path: strin
     const message = `the scopes that devices of fleet ${fleetId} hold are unknown, and may lie in another fleet's group`;
     return [...given, advised("fleets", message, "Run `swarmkeep fleet run`, which collects their certificates.")];
   }
-  const newest = new Map<number, string>();
+  // An earlier scope counts too: the device can return to it, by that certificate or the members' record of it.
+  const [holders, revoked] = [new Map<string, Set<number>>(), new Set<number>()];
   for await (const { type, device, scope } of auditEntries(folder, { fleet: fleetId })) {
     if (device === null) continue;
-    if (type === "revocation") newest.delete(device);
-    else if (type === "issuance" && scope !== null) newest.set(device, scope);
+    if (type === "revocation") revoked.add(device);
+    else if (type === "issuance" && scope !== null)
+      holders.set(scope, (holders.get(scope) ?? new Set<number>()).add(device));
   }
-  const held = [...Map.groupBy(newest, ([, scope]) => scope)].flatMap(([scope, devices]) =>
-    finding(
-      `devices ${listed(devices.map(([index]) => index))} of fleet ${fleetId} hold`,
+  const held = [...holders].flatMap(([scope, all]) => {
+    const devices = [...all.difference(revoked)];
+    if (devices.length === 0) return [];
+    return finding(
+      `devices ${listed(devices)} of fleet ${fleetId} hold or have held`,
       scope,
-      "Validators renew a scope that a device holds. If that is not intended, revoke or replace these devices.",
-    ),
-  );
+      "Validators sign that scope again. If that is not intended, revoke or replace these devices.",
+    );
+  });
   return [...given, ...held];
 }
 
