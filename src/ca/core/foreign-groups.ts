@@ -2,7 +2,7 @@
  * Keeps the devices of a fleet out of the narrower groups of other fleets (docs/protocol/certificates.md, section 3).
  * Verifiers tell fleets apart by scope, and a device may otherwise choose any scope within its fleet's.
  */
-import { refused } from "../../base/statements/errors.js";
+import { SwarmkeepError, refused } from "../../base/statements/errors.js";
 import { isGroup, scopeContains } from "../../base/statements/scope.js";
 import type { IssuanceContext, ScopedFleet } from "./issuance-rules.js";
 
@@ -49,7 +49,13 @@ export function checkChosenScope({ request, device, ledger }: IssuanceContext, k
   throw refused(
     "scope-not-allowed",
     `device ${index} cannot take ${scope}: the group ${foreign.group} belongs to fleet ${foreign.fleetId}`,
-    "Keep the device's scope, or choose one outside that group. If its batch has this scope, ask the registrar to confirm it by `swarmkeep fleet run`.",
-    { scope, ...foreign },
+    "Keep the device's scope, or choose one outside that group. If its batch has this scope, ask the registrar to start `swarmkeep fleet run` of version 0.8.0 or later, which confirms it.",
+    { index, scope, ...foreign },
   );
+}
+
+/** Returns the device of an error of `checkChosenScope`, which a missed page can cause; undefined for any other error. */
+export function deviceInForeignGroup(error: unknown): number | undefined {
+  const isForeign = error instanceof SwarmkeepError && error.code === "scope-not-allowed" && "group" in error.details;
+  return isForeign ? (error.details["index"] as number) : undefined;
 }

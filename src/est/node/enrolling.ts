@@ -57,6 +57,7 @@ import { credentialOf, estRequesterOf } from "./requester.js";
 import type { ForwardedNames } from "../../ca/core/names/device-names.js";
 import { type CertificateToSign, prepareSignature } from "../../ca/node/issuing/pipeline.js";
 import { fingerprintOf } from "../../ca/node/record/certificate-log.js";
+import { deviceInForeignGroup } from "../../ca/core/foreign-groups.js";
 import { renewalOrigin } from "../../ca/node/record/details.js";
 import { certificateOf, isMark } from "../../ca/record/entries.js";
 import { type Origin, codeReference } from "../../ca/record/notes.js";
@@ -407,7 +408,7 @@ export class EstEnrolment {
     });
   }
 
-  /** Checks a request. If a name is refused, this member looks for a rule that it has missed. */
+  /** Checks a request. If a name or group is refused, this member looks for a rule or page that it has missed. */
   async #judge(request: EstRequest, accept: (order: JudgedRequest, proof: EstProof) => void): Promise<Accepted> {
     const { hostNames, naming } = this.#options;
     /** The device of the last valid proof, and its fleet's rule if the request's names have needed it. */
@@ -429,7 +430,7 @@ export class EstEnrolment {
     try {
       return judge();
     } catch (error) {
-      const index = isRefusal(error, "name-not-allowed") ? last?.index : undefined;
+      const index = isRefusal(error, "name-not-allowed") ? last?.index : deviceInForeignGroup(error);
       if (index === undefined || !(await naming.learn(index))) throw error;
       return judge();
     }

@@ -13,10 +13,11 @@ import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { type IssuanceRequest, REQUEST_KIND, signRequest } from "../../../src/ca/core/request.js";
 import { enrolmentOf } from "../../../src/ca/core/x509/csr-proofs.js";
 import { verifyCertificateRequest } from "../../../src/ca/core/x509/pkcs10.js";
-import { deviceRoutes } from "../../../src/ca/node/device-routes.js";
+import { agentIssuing, deviceRoutes } from "../../../src/ca/node/device-routes.js";
+import { judgeSmallDevice } from "../../../src/ca/node/issuing/small-device-signer.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { codeOf, errorOf } from "../../errors.js";
-import { BASE, FLEET, context, plainRequest, registrar } from "../../est/node/est-world.js";
+import { BASE, FLEET, SCOPE, context, plainRequest, registrar } from "../../est/node/est-world.js";
 import { signedBy } from "../../est/node/made-settings.js";
 import { signedByCommittee } from "../../est/node/tightening.js";
 import { registerFleet } from "../../ledger/support/events.js";
@@ -51,17 +52,24 @@ describe("the groups of other fleets", () => {
       policy: { scopes: [DOORS] },
     });
 
-  async function send(scope: string, proof: object, number: number): Promise<unknown> {
+  function partsOf(number: number): Parameters<typeof deviceRoutes> {
     const { issued, replication, est, issuers } = mesh.at(number);
-    const { issuing, roots, identity, now } = mesh.world;
-    const period = Math.floor(now / 3_600);
-    const slot = { period, k: issued.nextSerial(INDEX, period), notBefore: now, expires: now + 600 };
-    const fields = { index: INDEX, scope, key: holder.key, algorithm: COSE_ALG.bls, channelBinding: binding };
-    const body = await signRequest({ ...slot, ...fields, ...proof } as IssuanceRequest, holder, anchor);
-    const host = { issuing: { ...issuing, issued, replication } };
+    const { issuing, roots, identity } = mesh.world;
     const parts = { naming: est.naming, firstBootCodes: est.firstBoot, fleetIssuers: issuers, roots, identity };
-    const route = deviceRoutes(host as never, parts as never).find(({ path }) => path === CA_PATH.issue);
-    const exchange = { body, peer: { channelBinding: binding }, query: new Map() };
+    return [{ issuing: { ...issuing, issued, replication } } as never, parts as never];
+  }
+
+  function signed(scope: string, proof: object, number: number): Promise<Uint8Array> {
+    const { now } = mesh.world;
+    const period = Math.floor(now / 3_600);
+    const slot = { period, k: mesh.at(number).issued.nextSerial(INDEX, period), notBefore: now, expires: now + 600 };
+    const fields = { index: INDEX, scope, key: holder.key, algorithm: COSE_ALG.bls, channelBinding: binding };
+    return signRequest({ ...slot, ...fields, ...proof } as IssuanceRequest, holder, anchor);
+  }
+
+  async function send(scope: string, proof: object, number: number): Promise<unknown> {
+    const route = deviceRoutes(...partsOf(number)).find(({ path }) => path === CA_PATH.issue);
+    const exchange = { body: await signed(scope, proof, number), peer: { channelBinding: binding }, query: new Map() };
     return route?.handle(exchange as unknown as Exchange, { kind: "anyone" });
   }
 
@@ -76,11 +84,13 @@ describe("the groups of other fleets", () => {
     return send(to, { kind: REQUEST_KIND.renew, certificate }, number);
   }
 
-  async function enrol(scope: string, number = 1): Promise<unknown> {
+  async function enrolment(): Promise<object> {
     const listed = enrolmentOf(verifyCertificateRequest(await mesh.world.manifestRequest(POSITION), checks.device));
     const proof = { joinMethod: JOIN_METHOD.csr, enrolment: listed?.enrolment, csr: await plainRequest(holder) };
-    return send(scope, { kind: REQUEST_KIND.enrol, ...proof }, number);
+    return { kind: REQUEST_KIND.enrol, ...proof };
   }
+
+  const enrol = async (scope: string, number = 1): Promise<unknown> => send(scope, await enrolment(), number);
 
   function give(scope: string, by: Parameters<typeof signedBy>[0] = registrar): Promise<unknown> {
     const page = { fleetId: FLEET, issued: NOW, page: pageOf(BASE), values: [scope] };
@@ -118,6 +128,17 @@ describe("the groups of other fleets", () => {
     // This member has missed the page, and fetches it.
     await renew("grp:city", DOORS, { number: 2 });
     expect(await codeOf(enrol(`${DOORS}/front`))).to.equal("scope-not-allowed");
+  });
+
+  it("a member that has missed a batch's scope fetches it for a small device and for an EST client", async () => {
+    const { projection } = mesh.world.signingStatus;
+    registerFleet(projection, { fleetId: 2, base: 1_024, count: 1, policy: { scopes: [SCOPE] } });
+    await give(SCOPE);
+    const body = await signed(SCOPE, await enrolment(), 3);
+    const channel = { binding, device: undefined };
+    const { fresh } = await judgeSmallDevice(agentIssuing(...partsOf(3)), body, channel);
+    expect(fresh.order.fields.scope).to.equal(SCOPE);
+    await mesh.at(2).est.enrol(await mesh.world.manifestRequest(POSITION), {}, new AbortController().signal);
   });
 
   it("a member reads all fleets only for a change of scope, and signs none if it cannot", async () => {

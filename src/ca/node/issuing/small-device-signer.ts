@@ -7,6 +7,7 @@ import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
 import type { FrostSigning } from "../../../committee/node/published.js";
+import { deviceInForeignGroup } from "../../core/foreign-groups.js";
 import { type ApprovedRequest, type RequestChannel, judgeDecodedRequest } from "../../core/issuance.js";
 import type { DeviceSettings } from "../../core/relayed-renewal.js";
 import { REQUEST_KIND, decodeRequest } from "../../core/request.js";
@@ -78,7 +79,12 @@ export async function judgeSmallDevice(
     return { ...judged, lateRepeat: { lateness, ledger, members } };
   }
 
-  const fresh = judge({ period, notBefore: request.notBefore }, false);
+  const judgeFresh = async (): Promise<JudgedAgentRequest> => judge({ period, notBefore: request.notBefore }, false);
+  const fresh = await judgeFresh().catch(async (error: unknown) => {
+    if (deviceInForeignGroup(error) === undefined) throw error;
+    await options.learnNames(request.index);
+    return judgeFresh();
+  });
   return { fresh, settings, earlier: (notBefore) => judge({ period: fresh.serial.period, notBefore }, true) };
 }
 

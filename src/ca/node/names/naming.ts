@@ -4,9 +4,9 @@
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { encodeCbor } from "../../../base/encoding/cbor.js";
-import type { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { nativeSha256 } from "../../../base/runtime/sha256.js";
 import { DEFAULT_SETTINGS } from "../../core/fleet-settings.js";
+import { deviceInForeignGroup } from "../../core/foreign-groups.js";
 import { type ProfileInputs, expectServerProfile } from "../../core/profiles/device-profile.js";
 import { type CertificateProfile, columnsOf, encodeProfile } from "../../core/profiles/profile.js";
 import { splitCells } from "../../core/profiles/profile-cells.js";
@@ -38,13 +38,7 @@ import type { SettingsStore } from "./settings-store.js";
 
 const SILENCE_SECONDS = 60;
 /** The refusals of an agent's request that a missed record can cause. */
-const OF_MISSED_RECORDS = [
-  "common-name-differs",
-  "profile-differs",
-  "name-not-allowed",
-  "grace-over",
-  "scope-not-allowed",
-];
+const OF_MISSED_RECORDS = ["common-name-differs", "profile-differs", "name-not-allowed", "grace-over"];
 
 /** Spares each ACME challenge a comparison with every value of a registrar that may have a million devices. */
 const valueSets = new WeakMap<DevicePage, ReadonlySet<string>>();
@@ -272,14 +266,13 @@ export class Naming {
    * @returns whether a newer rule or page arrived
    */
   async learnAfter(error: unknown, body: Uint8Array): Promise<boolean> {
-    if (!OF_MISSED_RECORDS.some((code) => isRefusal(error, code))) return false;
+    const isOfScope = deviceInForeignGroup(error) !== undefined;
+    if (!isOfScope && !OF_MISSED_RECORDS.some((code) => isRefusal(error, code))) return false;
     const { index, commonName, profileHash } = decodeRequest(body).request;
     // These refusals are routine: they are how agents learn their first common name and profile.
     const isKnownName = commonName === undefined || commonName === this.#commonName(index);
     if (isRefusal(error, "common-name-differs") && isKnownName) return false;
     if (isRefusal(error, "profile-differs") && profileHash === undefined) return false;
-    // A scope outside the fleet's is refused before any signature is checked, and no page changes that.
-    if (isRefusal(error, "scope-not-allowed") && (error as SwarmkeepError).details["group"] === undefined) return false;
     return this.learn(index);
   }
 
