@@ -6,63 +6,66 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import { isGroup } from "../base/statements/scope.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
 import { foreignGroupOf } from "../ca/core/foreign-groups.js";
-import { BATCH_SCOPES, pageOf } from "../ca/core/names/device-page.js";
+import { BATCH_SCOPES } from "../ca/core/names/device-page.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
+import { readMeshState } from "../committee/client/mesh-state.js";
+import type { Projection } from "../ledger/projection.js";
 import type { BatchFacts } from "./batch-folder.js";
 import { givePages } from "./device-pages.js";
-import { grantsAndFleets } from "./grants.js";
 import { knownBatches } from "./inventory/known-batches.js";
 import { type RegistrarFolder, batchesFolder } from "./registrar-folder.js";
-import { storedSerials, unsentPages } from "./serial-file.js";
 
-export interface ScopedBatch extends Pick<BatchFacts, "base" | "scope"> {
+/** Batches of one fleet. */
+export interface ScopedBatches {
   readonly fleetId: number;
   readonly fleetScopes: readonly string[];
+  readonly batches: readonly Pick<BatchFacts, "base" | "scope">[];
 }
 
-/** Whether the batch has a group below its fleet's, which another fleet has or may get before the devices enrol. */
-export const hasNarrowerScope = ({ scope, fleetScopes }: ScopedBatch): boolean =>
-  isGroup(scope) && !fleetScopes.includes(scope);
+/** Whether a batch has a group below its fleet's, which another fleet has or may get before the devices enrol. */
+export const hasNarrowerScope = ({ batches, fleetScopes }: ScopedBatches): boolean =>
+  batches.some(({ scope }) => isGroup(scope) && !fleetScopes.includes(scope));
 
 /**
- * Sends the scope of a batch for which `hasNarrowerScope` holds. The caller holds the folder's lock.
- * @returns a warning if the validators need the scope already, and have not taken it
+ * Sends the scopes of batches. The caller holds the folder's lock.
+ * @returns a warning if the validators need a scope already, and have not taken it
  */
-export async function giveBatchScope(
+export async function giveBatchScopes(
   ledger: MeshLedger,
   committee: () => Promise<Validators>,
   registrar: Pick<RegistrarFolder, "folder" | "wallet">,
-  { fleetId, fleetScopes, base, scope }: ScopedBatch,
+  { fleetId, fleetScopes, batches }: ScopedBatches,
 ): Promise<string[]> {
+  const changed = new Map(batches.map(({ base, scope }) => [base, scope]));
   try {
-    await givePages(ledger, committee, registrar, { kind: BATCH_SCOPES, fleetId, changed: new Map([[base, scope]]) });
+    await givePages(ledger, committee, registrar, { kind: BATCH_SCOPES, fleetId, changed });
     return [];
   } catch (error) {
     if (!(error instanceof SwarmkeepError)) throw error;
-    const { fleets } = await grantsAndFleets(ledger);
-    if (foreignGroupOf(scope, fleetScopes, () => fleets.values()) === undefined) return [];
+    const { projection } = await readMeshState(ledger);
+    const first = batches.find(({ scope }) => isForeign(scope, fleetScopes, projection));
+    if (first === undefined) return [];
     return [
-      `devices from ${base} on may be refused ${scope} until \`swarmkeep fleet run\` has sent it: ${error.message}`,
+      `devices from ${first.base} on may be refused ${first.scope} until \`swarmkeep fleet run\` has sent it: ${error.message}`,
     ];
   }
 }
 
-/** Returns the batches whose scope lies in another fleet's group, and has not reached the validators from this folder. */
-export async function unconfirmedBatches(
+/** Returns the registrar's batches whose scope lies in another fleet's group. */
+export async function batchesInForeignGroups(
   ledger: MeshLedger,
   registrar: Pick<RegistrarFolder, "folder" | "address">,
-): Promise<ScopedBatch[]> {
-  const [{ fleets }, { path }] = [await grantsAndFleets(ledger), registrar.folder];
-  const found: ScopedBatch[] = [];
-  for (const { folder } of await knownBatches(batchesFolder(registrar))) {
-    const { base, scope, registered: { fleetId } = { fleetId: 0 } } = folder.facts;
-    const fleet = fleets.get(BigInt(fleetId));
-    if (fleet?.registrar !== registrar.address) continue;
+): Promise<ScopedBatches[]> {
+  const { projection } = await readMeshState(ledger);
+  const known = (await knownBatches(batchesFolder(registrar))).map(({ folder }) => folder.facts);
+  return [...Map.groupBy(known, ({ registered }) => registered?.fleetId ?? 0)].flatMap(([fleetId, ofFleet]) => {
+    const fleet = projection.fleets.get(BigInt(fleetId));
+    if (fleet?.registrar !== registrar.address) return [];
     const fleetScopes = fleet.policy.scopes;
-    if (foreignGroupOf(scope, fleetScopes, () => fleets.values()) === undefined) continue;
-    const isStored = (await storedSerials(path, fleetId, BATCH_SCOPES)).serials.has(base);
-    if (!isStored || (await unsentPages(path, fleetId, BATCH_SCOPES)).includes(pageOf(base)))
-      found.push({ fleetId, fleetScopes, base, scope });
-  }
-  return found;
+    const batches = ofFleet.filter(({ scope }) => isForeign(scope, fleetScopes, projection));
+    return batches.length === 0 ? [] : [{ fleetId, fleetScopes, batches }];
+  });
 }
+
+const isForeign = (scope: string, own: readonly string[], projection: Projection): boolean =>
+  foreignGroupOf(scope, own, () => projection.fleetsWithUncopied()) !== undefined;

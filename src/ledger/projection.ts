@@ -487,6 +487,11 @@ export class Projection {
     });
   }
 
+  /** Returns all fleets whose devices may have unexpired certificates. */
+  fleetsWithUncopied(): Fleet[] {
+    return [...this.fleets.values(), ...this.uncopiedFleets()];
+  }
+
   /** Number of words of the revocation list in a head at `block`: max(1, ceil(nextIndex / 256)). */
   wordCountAt(block: number): number {
     return Math.max(1, Math.ceil(Number(this.nextIndexAt(block)) / 256));

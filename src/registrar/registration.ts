@@ -4,7 +4,7 @@ import { LIFETIMES, checkedScope, unusedOption } from "../base/runtime/option-va
 import { JOIN_METHOD_BITS } from "../ca/client/provisioning/provisioning.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import type { BatchFolder } from "../fleet/batch-folder.js";
-import { giveBatchScope, hasNarrowerScope } from "../fleet/batch-scope.js";
+import { giveBatchScopes, hasNarrowerScope } from "../fleet/batch-scope.js";
 import { keyedPositions } from "../fleet/channel-keys/keyed-batch.js";
 import { checkDeviceSettings, updateDeviceSettings } from "../fleet/device-settings.js";
 import { giveFactoryKeys, keysOfManifest } from "../fleet/factory-keys.js";
@@ -116,9 +116,9 @@ async function withSettings(step: RegistrationStep, registered: Registered): Pro
     isNew: registered.receipt !== undefined,
   });
   const { fleetId, batch } = registered;
-  const scoped = { ...batch.facts, fleetId, fleetScopes: (await policyOf(connection.ledger, fleetId)).scopes };
+  const scoped = { batches: [batch.facts], fleetId, fleetScopes: (await policyOf(connection.ledger, fleetId)).scopes };
   const ofScope = hasNarrowerScope(scoped)
-    ? await giveBatchScope(connection.ledger, connection.validators, turn.registrar, scoped)
+    ? await giveBatchScopes(connection.ledger, connection.validators, turn.registrar, scoped)
     : [];
   return { registered, warnings: [...settingWarnings(report), ...ofScope, ...(await outageWarnings(step))] };
 }

@@ -180,8 +180,8 @@ export class DeviceTls {
    * Makes a server of `node:tls`, `node:https` or `node:http2` accept only expected clients with a valid certificate that is
    * not revoked, by the list of the last `refresh`. Replaces its certificate, trust anchors and other options of its secure
    * context. Validators are refused too. Refused clients cause `tlsClientError` only. Call it before `listen`.
-   * @param clients all clients to admit; by default the scope with which this device was delivered, which is its fleet's.
-   *   A further call replaces them for new connections
+   * @param clients all clients to admit; by default the scope with which this device was delivered: its fleet's, unless
+   *   its batch has a narrower one. A further call replaces them for new connections
    * @returns the server
    * @throws SwarmkeepError `peer-not-named`, `not-a-server`
    */

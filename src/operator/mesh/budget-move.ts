@@ -15,7 +15,7 @@ export async function listedFleets(ledger: MeshLedger): Promise<ListedFleets> {
   const { projection } = await readMeshState(ledger);
   return {
     secondListFormat: hasSecondListFormat(projection.certifications),
-    fleets: [...projection.fleets.values(), ...projection.uncopiedFleets()].map(({ fleetId, policy }) => ({
+    fleets: projection.fleetsWithUncopied().map(({ fleetId, policy }) => ({
       fleetId,
       maximumLifetime: Number(policy.maximumLifetime),
       quota: Number(policy.quota),

@@ -6,7 +6,7 @@ import { pause } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { encodeProvisioning } from "../../ca/client/provisioning/provisioning.js";
-import { giveBatchScope, hasNarrowerScope } from "../../fleet/batch-scope.js";
+import { giveBatchScopes, hasNarrowerScope } from "../../fleet/batch-scope.js";
 import { updateDeviceSettings } from "../../fleet/device-settings.js";
 import { type CheckedCodeRequest, type GivenCode, sendCodes } from "../../fleet/enrolment-code.js";
 import { provisionings, writeProvisioning } from "../../fleet/factory.js";
@@ -129,9 +129,9 @@ async function sendScope(
   fleetId: number,
   { batch, fleet }: Mined,
 ): Promise<string[]> {
-  const scoped = { ...batch.facts, fleetId, fleetScopes: fleet.policy.scopes };
+  const scoped = { batches: [batch.facts], fleetId, fleetScopes: fleet.policy.scopes };
   if (!hasNarrowerScope(scoped)) return [];
-  return session.inTurn(({ registrar }) => giveBatchScope(ledger, validators, registrar, scoped));
+  return session.inTurn(({ registrar }) => giveBatchScopes(ledger, validators, registrar, scoped));
 }
 
 /** Sends one list for each lifetime of codes. @returns the codes by index */

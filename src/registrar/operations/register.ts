@@ -4,6 +4,7 @@ import { type BatchFolder, noBatch, openBatchFolder } from "../../fleet/batch-fo
 import { range, rebaseBatch, writeProvisioning } from "../../fleet/factory.js";
 import { expectSoundBatch } from "../../fleet/former-ca/compromised-keys.js";
 import { nextBase, placeOf } from "../../fleet/registrar.js";
+import { confirmBatchScopes } from "../batch-scopes.js";
 import { batchPath, provisioningContext } from "../batches.js";
 import { appendToFleet, completeRegistration, foundFleet, termsOf } from "../registration.js";
 import { conflict, expectWhole, isWithin } from "../requests.js";
@@ -54,7 +55,10 @@ export async function register(session: RegistrarSession, request: RegisterReque
         fleet === undefined ? await foundFleet(step, terms) : await appendToFleet(step, fleet);
       const { facts, file } = registered.batch;
       await writeProvisioning(file, await batch.records(), facts, provisioning, range(facts.deliveries));
-      return { ...(await completeRegistration(step, registered)), warnings };
+      const result = await completeRegistration(step, registered);
+      // The new fleet's group may contain the scope of an earlier batch, whose devices have yet to enrol.
+      const ofScopes = terms.allowOverlap === true ? await confirmBatchScopes(turn) : [];
+      return { ...result, warnings: [...new Set([...warnings, ...ofScopes])] };
     }),
   );
 }

@@ -446,6 +446,11 @@ describe("adding devices with join tokens", () => {
         await session.connected(({ ledger }) => checkFleetScopes(ledger, session.account, session.folder)),
       );
 
+    /** Returns the scopes of this grant's batches that the members have got since the last call. */
+    const scopesSent = (grant = "grp:port"): string[] => [
+      ...new Set(givenScopes.splice(0).filter((scope) => scope.startsWith(grant))),
+    ];
+
     async function granted(scope: string): Promise<number> {
       await giveGrant(mesh, session.account, { scopes: [scope] });
       return Number(await mesh.fleets.grantCount());
@@ -503,14 +508,22 @@ describe("adding devices with join tokens", () => {
         await provision(session, { batch, scope: `grp:port/cranes/${batch}`, devices: [{}], firstBoot: "agent" });
         return register(session, { batch, fleet });
       };
-      givenScopes.length = 0;
       const { base } = await append("east");
       members = "outdated";
       expect((await append("west")).warnings.join()).to.contain("may be refused grp:port/cranes/west");
+      const [east, west, confirmed] = ["grp:port/cranes/east", "grp:port/cranes/west", new Set<number>()];
+      expect(scopesSent()).to.deep.equal([east]);
+      expect((await confirmBatchScopes(session, confirmed)).join()).to.contain(`may be refused ${east}`);
       members = "working";
-      for (let round = 0; round < 2; round++) expect(await confirmBatchScopes(session)).to.deep.equal([]);
-      // Once to each of the four members.
-      expect(givenScopes).to.deep.equal(["east", "west"].flatMap((name) => Array(4).fill(`grp:port/cranes/${name}`)));
+      // Each run of the daemon sends them once, since the members may have lost or dropped them.
+      for (const [ofRun, sent] of [
+        [confirmed, [east, west]],
+        [confirmed, []],
+        [new Set<number>(), [east, west]],
+      ] as const) {
+        expect(await confirmBatchScopes(session, ofRun)).to.deep.equal([]);
+        expect(scopesSent()).to.deep.equal(sent);
+      }
       const group = `in the group of fleet ${cranes.fleet}`;
       expect(await advice())
         .to.contain(`in the batch east, were given the scope grp:port/cranes/east, ${group}`)
@@ -524,8 +537,22 @@ describe("adding devices with join tokens", () => {
         device: base,
         scope: "grp:port/cranes",
       } as const;
-      await AuditStore.use(session.registrar.folder, (store) => store.add([entry], (one) => one, 0));
-      expect(await advice()).to.contain(`devices ${base} of fleet ${fleet} hold the scope grp:port/cranes, ${group}`);
+      // With the first certificate, or by the members' record of it, the device can return to that scope.
+      const later = { ...entry, id: "c2", time: 2, scope: "grp:port" };
+      await AuditStore.use(session.registrar.folder, (store) => store.add([entry, later], (one) => one, 0));
+      expect(await advice()).to.contain(
+        `devices ${base} of fleet ${fleet} hold or have held the scope grp:port/cranes, ${group}`,
+      );
+    });
+
+    it("a registrar that founds a fleet around an earlier batch's scope confirms that scope", async () => {
+      const grant = await granted("grp:dock");
+      members = "outdated";
+      await provision(session, { batch: "dock", scope: "grp:dock/gates", devices: [{}], firstBoot: "agent" });
+      expect((await register(session, { batch: "dock", terms: { grant, scopes: ["grp:dock"] } })).warnings).to.be.empty;
+      members = "working";
+      await onboard(session, { ...inGrant("gates", grant), allowOverlap: true });
+      expect(scopesSent("grp:dock")).to.deep.equal(["grp:dock/gates"]);
     });
 
     it("device new founds one fleet below a fleet that has the whole grant, and appends to it", async () => {

@@ -25,8 +25,7 @@ export function issuanceLedger(projection: Projection, block: { number: number; 
       if (device !== undefined) projection.attestation.expectTrusted(BigInt(device.fleetId));
       return device;
     },
-    // The devices of a fleet that a move has yet to copy have valid certificates.
-    fleets: () => [...projection.fleets.values(), ...projection.uncopiedFleets()],
+    fleets: () => projection.fleetsWithUncopied(),
     isRevoked: (index) => isRevoked(projection, index, block.number),
     isUnattested: (index) => isUnattested(projection, index, block.number),
   };

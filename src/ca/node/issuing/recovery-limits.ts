@@ -37,7 +37,7 @@ export class RecoveryLimits {
    * @param time of that block, in seconds since 1970
    */
   constructor(projection: Projection, time: number) {
-    const batches = [...projection.fleets.values(), ...projection.uncopiedFleets()].flatMap(({ policy, batches }) =>
+    const batches = projection.fleetsWithUncopied().flatMap(({ policy, batches }) =>
       batches.map(({ base, count }) => ({
         from: Number(base),
         to: Number(base + count),

@@ -126,6 +126,7 @@ export class RecordMesh {
     genesis: { parameters: this.parameters },
     fleets: FLEETS,
     uncopiedFleets: () => this.uncopied,
+    fleetsWithUncopied: () => [...FLEETS.values(), ...this.uncopied],
     members: () => [...this.#members.values()],
     office: undefined as Office | undefined,
     takeoverOf: (one: Office) => ({
