@@ -548,11 +548,11 @@ describe("adding devices with join tokens", () => {
     it("a registrar that founds a fleet around an earlier batch's scope confirms that scope", async () => {
       const grant = await granted("grp:dock");
       members = "outdated";
-      await provision(session, { batch: "dock", scope: "grp:dock/gates", devices: [{}], firstBoot: "agent" });
+      await provision(session, { batch: "dock", scope: "grp:dock/locks", devices: [{}], firstBoot: "agent" });
       expect((await register(session, { batch: "dock", terms: { grant, scopes: ["grp:dock"] } })).warnings).to.be.empty;
       members = "working";
-      await onboard(session, { ...inGrant("gates", grant), allowOverlap: true });
-      expect(scopesSent("grp:dock")).to.deep.equal(["grp:dock/gates"]);
+      await onboard(session, { ...inGrant("locks", grant), allowOverlap: true });
+      expect(scopesSent("grp:dock")).to.deep.equal(["grp:dock/locks"]);
     });
 
     it("device new founds one fleet below a fleet that has the whole grant, and appends to it", async () => {
