@@ -72,7 +72,7 @@ export { MAXIMUM_ONE_TIME_KEYS } from "../shards/core/joint/settings.js";
 export { type JointClaims, type JointEntry, decodeJointEntry } from "../shards/core/joint/entry.js";
 export { type JointSigner, type JointVerification, verifyJointSignature } from "../shards/keys/joint-signature.js";
 export { holdersOf } from "../shards/keys/placement.js";
-export { checkMapTime } from "../shards/core/shard-map.js";
+export { checkMapTime } from "../shards/core/map-time.js";
 export {
   type FetchShard,
   type FetchedShards,

@@ -5,12 +5,12 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import {
   type ShardMapTerms,
   authenticShardMap,
-  checkMapTime,
   decodeShardMap,
   decodeShardMapPayload,
   encodeShardMap,
   shardMapToSign,
 } from "../../shards/core/shard-map.js";
+import { checkMapTime } from "../../shards/core/map-time.js";
 import { SHARD_PATH } from "../../shards/core/paths.js";
 import { coseStatementDigest } from "../../committee/core/evidence.js";
 import { RemoteError } from "../../base/net/error-body.js";

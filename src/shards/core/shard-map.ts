@@ -15,9 +15,8 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import type { SwarmSignatures } from "../../base/encoding/signatures.js";
 import { keysOf } from "../../committee/core/succession.js";
 import { compareBytes } from "../../base/crypto/bytes.js";
-import { when } from "../../base/statements/time.js";
-import { type VerifierTime, clockTime, verifierTime } from "../../base/statements/verifier-time.js";
-import { ShardError } from "./errors.js";
+import { type VerifierTime, verifierTime } from "../../base/statements/verifier-time.js";
+import { checkMapTime } from "./map-time.js";
 
 /** A holder of shards. */
 export interface Holder {
@@ -238,27 +237,4 @@ export function authenticShardMap(
     throw new Refusal("bad-signature", "the shard map is not signed by the group key of this mesh, chain and contract");
   }
   return terms;
-}
-
-/**
- * Checks whether a device may use a map now.
- * @param time seconds since 1970; by default the system's time
- * @throws ShardError `map-pending`, `map-ended`
- * @example
- * ```ts
- * checkMapTime(map, map.validFrom); // => undefined
- * checkMapTime(map, map.validFrom - 1); // throws "map-pending"
- * ```
- */
-export function checkMapTime({ version, validFrom, validUntil, graceSeconds }: ShardMapTerms, time?: number): void {
-  const now = clockTime(time);
-  const details = { version, validFrom, validUntil, graceSeconds, now };
-  if (now < validFrom)
-    throw new ShardError("map-pending", `version ${version} of the shards begins at ${when(validFrom)}`, details);
-  if (now < validUntil + graceSeconds) return;
-  throw new ShardError(
-    "map-ended",
-    `version ${version} of the shards ended at ${when(validUntil + graceSeconds)}`,
-    details,
-  );
 }

@@ -1,7 +1,8 @@
 /** Invalid shards, entries and maps of all kinds lead to the correct seed or an error, and never to another seed. */
 import { expect } from "chai";
 
-import { type Holder, type ShardMapTerms, checkMapTime } from "../../../src/shards/core/shard-map.js";
+import { checkMapTime } from "../../../src/shards/core/map-time.js";
+import type { Holder, ShardMapTerms } from "../../../src/shards/core/shard-map.js";
 import { hmac } from "../../../src/base/runtime/kdf.js";
 import {
   ENTRY_INDEX,
