@@ -1,5 +1,5 @@
 /** A device's agent and the commands on its folder, as one verifier of its neighbours. */
-import { cp, writeFile } from "node:fs/promises";
+import { cp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -112,6 +112,16 @@ describe("a device's memory of heads", () => {
     await writeFile(join(device, "crl.der"), "damaged");
     expect(await verdicts()).to.deep.equal(Array(3).fill("device-folder-damaged"));
     serve(40, neighbour);
+    await withAgent(device, (agent) => agent.crl());
+    expect(await verdicts()).to.deep.equal(REFUSED);
+  });
+
+  it("a command accepts no device while a layer of the agent's CRL is damaged", async () => {
+    serve(40, neighbour);
+    await withAgent(device, (agent) => agent.crl());
+    const [list, layer] = [await readFile(join(device, "crl.der")), join(device, "crl-changes.cbor")];
+    await writeFile(layer, Buffer.concat([list.subarray(-32), Buffer.from("damaged")]));
+    expect(await verdicts()).to.deep.equal(Array(3).fill("device-folder-damaged"));
     await withAgent(device, (agent) => agent.crl());
     expect(await verdicts()).to.deep.equal(REFUSED);
   });

@@ -34,7 +34,7 @@ import { fetchFromAny, nowSeconds } from "../shared/trust.js";
 import { type Finding, attempt, expiry, ok, problem, warning, timeLeft } from "./finding.js";
 import { firstFailure } from "../../ca/core/time-left.js";
 import { splitList } from "../../ca/core/x509/list-changes.js";
-import { readLevels } from "../../device/revocation/stored-crl.js";
+import { storedCrl } from "../../device/revocation/stored-crl.js";
 
 export const SYNCHRONISE = "Synchronise this machine's clock with NTP: timedatectl set-ntp true";
 
@@ -149,7 +149,7 @@ export async function checkDevice(path: string): Promise<Finding[]> {
 
 /** Reports the end of the stored CRL or the certificate. An expired CRL is ignored: the device may no longer keep one. */
 async function ownTimeLeft(path: string, certificate: Uint8Array, isSigning: boolean): Promise<Finding[]> {
-  const [list, now] = [(await readLevels({ file: (name) => join(path, name) })).at(-1), nowSeconds()];
+  const [list, now] = [await storedCrl({ folder: { file: (name) => join(path, name) } }), nowSeconds()];
   const head = list && ifValid(() => splitList(list));
   const deadlines = [deadlineOf("device-certificate", decodeCertificate(certificate).expires)];
   const first = firstFailure({ head, isOwnList: true, fleets: [], deadlines, isSigning, now });

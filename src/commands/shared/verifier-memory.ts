@@ -82,10 +82,10 @@ export async function checkStoredCrl(
   );
 }
 
-/** A damaged list is an error, since it may have had the certificate. */
+/** A damaged list or layer is an error, since it may have had the certificate. */
 async function crlIn(folder: string): Promise<ReturnType<typeof decodeCrl> | undefined> {
-  const list = (await readLevels({ file: (name) => join(folder, name) })).at(-1);
   try {
+    const list = (await readLevels({ file: (name) => join(folder, name) })).at(-1);
     return list && decodeCrl(list);
   } catch (error) {
     throw error instanceof Refusal ? damagedFile(join(folder, CRL_FILES[0]), error) : error;

@@ -30,7 +30,7 @@ export async function storedCrl(
   { folder }: { readonly folder: Folder },
   newestSeen = 0,
 ): Promise<Uint8Array | undefined> {
-  const list = (await readLevels(folder)).at(-1);
+  const list = (await readLevels(folder, unlessRefused)).at(-1);
   return list && unlessRefused(() => (readCrlFrame(list).thisUpdate >= newestSeen ? list : undefined));
 }
 
@@ -63,8 +63,12 @@ async function changesWithin(room: number, below: Uint8Array | undefined, list: 
 /**
  * Returns the list that results after each file; none without a whole list. Ignores a layer of another list, which a
  * crash or an older version can leave behind.
+ * @param applied runs the application of a layer; by default, a damaged layer throws a Refusal
  */
-export async function readLevels(folder: Folder): Promise<Uint8Array[]> {
+export async function readLevels(
+  folder: Folder,
+  applied: (apply: () => Uint8Array) => Uint8Array | undefined = (apply) => apply(),
+): Promise<Uint8Array[]> {
   const files: (Uint8Array | undefined)[] = [];
   // From the top, so that a reader in another process cannot get a replaced file without the layers that it had.
   for (const name of CRL_FILES.toReversed()) files.unshift(await readIfPresent(folder.file(name), MAXIMUM_CRL_LENGTH));
@@ -74,7 +78,7 @@ export async function readLevels(folder: Folder): Promise<Uint8Array[]> {
   for (const layer of layers) {
     const below = levels.at(-1) as Uint8Array;
     const fits = layer !== undefined && equalBytes(layer.subarray(0, NAME_BYTES), below.subarray(-NAME_BYTES));
-    const changed = fits && unlessRefused(() => applyListChanges(splitList(below).entries, layer.subarray(NAME_BYTES)));
+    const changed = fits && applied(() => applyListChanges(splitList(below).entries, layer.subarray(NAME_BYTES)));
     levels.push(changed || below);
   }
   return levels;

@@ -66,6 +66,7 @@ describe("the stored revocation list", () => {
   it("is never the earlier list if the changes are damaged, and is repaired", async () => {
     const changes = await readFile(folder.file("crl-latest.cbor"));
     for (const length of [0, 20, 40, changes.length - 1]) {
+      await writeFile(folder.file("crl.der"), first);
       await writeFile(folder.file("crl-latest.cbor"), changes.subarray(0, length));
       expect(await storedCrl({ folder }, readCrlFrame(second).thisUpdate)).to.equal(undefined);
       await keep(second);
