@@ -37,7 +37,9 @@ export async function expectSameColumns(
 ): Promise<void> {
   const file = await openInventoryFile(batch.file(INVENTORY_FILE), batch.facts.count);
   await file?.close();
-  const replaced = (file?.labelHeadings ?? []).filter((_, at) => LABELS[at] !== "serial" && list.labelHeadings[at]);
+  // A label's own word, as in rows of the API, means that label under any heading.
+  const isOtherColumn = (at: number): boolean => !["", LABELS[at]].includes(list.labelHeadings[at] ?? "");
+  const replaced = (file?.labelHeadings ?? []).filter((_, at) => LABELS[at] !== "serial" && isOtherColumn(at));
   await expectColumns(folder, fleetId, list, (heading) => replaced.some((one) => isSameHeading(one, heading)));
 }
 

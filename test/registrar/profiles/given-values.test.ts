@@ -79,6 +79,13 @@ describe("the values of a profile", () => {
     }
     await addList("labels", "S/N,LABEL\nL-1,fan\n", { update: true });
     expect(await cellsOf(fleet)).to.deep.equal(["fan"]);
+    for (const [row, cell] of [
+      [{ columns: { Site: "Ulm" } }, "fan"],
+      [{ name: "valve" }, "valve"],
+    ] as const) {
+      await onboard(session, { name: "labels", update: true, devices: [{ serialNumber: "L-1", ...row }] });
+      expect(await cellsOf(fleet)).to.deep.equal([cell]);
+    }
   });
 
   it("a profile takes a label under the list's own heading, and under the label's word", async () => {
