@@ -57,10 +57,16 @@ export async function register(session: RegistrarSession, request: RegisterReque
       await writeProvisioning(file, await batch.records(), facts, provisioning, range(facts.deliveries));
       const result = await completeRegistration(step, registered);
       // The new fleet's group may contain the scope of an earlier batch, whose devices have yet to enrol.
-      const ofScopes = terms.allowOverlap === true ? await confirmBatchScopes(turn) : [];
+      const ofScopes = terms.allowOverlap === true ? await confirmBatchScopes(turn).catch(unconfirmed) : [];
       return { ...result, warnings: [...new Set([...warnings, ...ofScopes])] };
     }),
   );
+}
+
+/** The batch is registered by now, so a fault of another one must not fail the command. */
+function unconfirmed(error: unknown): string[] {
+  if (!(error instanceof SwarmkeepError)) throw error;
+  return [`the scopes of earlier batches wait for \`swarmkeep fleet run\`: ${error.message}`];
 }
 
 function outsideFleets(fleet: number | undefined): SwarmkeepError {
