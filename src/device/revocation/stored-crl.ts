@@ -67,7 +67,7 @@ async function changesWithin(room: number, below: Uint8Array | undefined, list: 
  */
 export async function readLevels(
   folder: Folder,
-  applied: (apply: () => Uint8Array) => Uint8Array | undefined = (apply) => apply(),
+  applied: (apply: () => Uint8Array | undefined) => Uint8Array | undefined = (apply) => apply(),
 ): Promise<Uint8Array[]> {
   const files: (Uint8Array | undefined)[] = [];
   // From the top, so that a reader in another process cannot get a replaced file without the layers that it had.
