@@ -165,6 +165,9 @@ describe("a fleet with common names and certificates of a year", () => {
     await eventually("the grace is over", async () => Date.now() > 1000 * (expires + 1) || undefined);
     expect(await codeOf(agent.renew())).to.equal("grace-over");
     await succeed(fleet("allow-renewal", "first-1"));
+    // Pages are ordered by whole seconds, and no real restore ends in the second of the last upload.
+    const sent = Math.floor(Date.now() / 1000);
+    await eventually("the next second has begun", async () => Date.now() >= 1000 * (sent + 1) || undefined);
     // A folder from before that permission sends the same page again.
     rmSync(file("registrar", "late-renewals"), { recursive: true });
     await markAsRestored(file("registrar"), 1);
