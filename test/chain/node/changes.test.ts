@@ -119,9 +119,9 @@ function scenario(this: Mocha.Suite): void {
   it("replaces a node with approvals and votes of both versions", async () => {
     await stop(d);
     startOld(e);
-    const line = `replace d --member ${memberOf(e)} --yes`;
+    const line = `replace d --member ${memberOf(e)}`;
     await promisify(execFile)(process.execPath, [oldProgram, "chain", ...line.split(" "), "--data", c.data]);
-    for (const one of [a, b]) await output(one, line);
+    await approve(line, a, b);
     await voting("abce");
     await upgrade(c, "abce");
     await upgrade(e, "abce");
@@ -182,7 +182,7 @@ function scenario(this: Mocha.Suite): void {
       async () => Number(await rpc(b, "net_peerCount")) === 4,
     );
     await stop(a);
-    for (const one of [b, c, e]) await output(one, `replace g --member ${memberOf(f)} --yes`);
+    await approve(`replace g --member ${memberOf(f)}`, b, c, e);
     await voting("bcef");
     // The block after the change still needs all three former voters that stay.
     await transact(f);
