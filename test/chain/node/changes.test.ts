@@ -154,7 +154,7 @@ function scenario(this: Mocha.Suite): void {
 
   it("creates coin once, also if an operator approves late", async () => {
     const balance = async () => BigInt(String(await rpc(f, "eth_getBalance", ACCOUNT, "latest")));
-    await output(a, `mint ${ACCOUNT} 5ETH`, `new coin +5 ETH for ${ACCOUNT}\n.*nothing was approved`);
+    await output(a, `mint ${ACCOUNT} 5ETH`, `new coin +5 ETH for ${ACCOUNT}\n.*not-confirmed`);
     await approve(`mint ${ACCOUNT} 5ETH`, a, b, c, g);
     await until("the coin", async () => (await balance()) > 0n);
     await transact(e);
