@@ -49,7 +49,7 @@ export function checkChosenScope({ request, device, ledger }: IssuanceContext, k
   throw refused(
     "scope-not-allowed",
     `device ${index} cannot take ${scope}: the group ${foreign.group} belongs to fleet ${foreign.fleetId}`,
-    "Keep the device's scope, or choose one outside that group. If its batch has this scope, ask the registrar to start or restart `swarmkeep fleet run` of version 0.8.0 or later, which confirms it.",
+    "Keep the device's scope, or choose one outside that group. If its batch has this scope, ask the registrar to update Swarmkeep and restart `swarmkeep fleet run`, which confirms it.",
     { index, scope, ...foreign },
   );
 }

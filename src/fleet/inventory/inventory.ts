@@ -33,7 +33,7 @@ export interface InventoryDevice {
    * All other columns by their headings, also empty ones. The object has no prototype, since users choose the headings.
    */
   readonly columns: Readonly<Record<string, string>>;
-  /** Absent if the batch has no inventory, or one from before 0.8.0. */
+  /** Absent if the batch has no inventory, or one that stores no headings. */
   readonly labelHeadings?: LabelHeadings | undefined;
 }
 
