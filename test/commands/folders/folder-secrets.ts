@@ -118,7 +118,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
     /^(acme\/taken-over|inherited|records-term|(crl-serials|remembered-mesh)\.bin|chain\/node\.json)$/,
     /^(approvals\/(\w+\.json|shard-master-\d+)|crl-twins\/[\w-]+\.crl|(attested|issued|votes)\/\w+\.journal|issued\/issued\.sqlite)$/,
     // Hashes of codes, used codes and signed rules, which any single validator may know (docs/security/records.md).
-    /^(codes\/[\w-]+\.code-(list|use)|host-names\/\d+\.(tightened|first-boot))\.cbor$/,
+    /^(codes\/codes\.sqlite|codes\.created|host-names\/\d+\.(tightened|first-boot|settings)\.cbor)$/,
   ],
   holder: [/^holder\.json$/],
   registrar: [
@@ -126,7 +126,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
     /^shards\/[\d-]+\/(devices\.bin|envelopes\.bin|run\.json)$/,
     /^batches\/[^/]+\/first-boot(\.json|-proof\.cbor)$/,
     /^shards\/(replaced-\d+\.txt|joint-\d+\.json)$/,
-    /^(audit\/audit\.sqlite|audit\/orders\/[\w-]+\.json|tokens\/[^/]+\.json)$/,
+    /^(audit\/audit\.sqlite|audit\/orders\/[\w-]+\.json|tokens\/[^/]+\.json|profiles\/\d+\.json)$/,
   ],
   keys: [
     /^(audits|keys|directories)\/.+\.(cbor|short)$/,
@@ -135,7 +135,7 @@ const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
   ],
   device: [
     /^(bundle|certificate|commitments|company-chain|issuer-chain|shard-map)\.cbor$/,
-    /^company-change\.txt$/,
+    /^(company-change\.txt|head\.json(\.d\/\w+\.json)?|proof\.cbor)$/,
     /^(ca|certificate|chain|root|twin|twin-crls)\.pem$/,
     /^(certified|erasure-time|join|latencies|messages|provisioning)\.json$/,
     /^joint\/(entry\.cbor|owner\.txt|one-time\.keys|(erasure-time|messages|one-time|requests)\.json)$/,
