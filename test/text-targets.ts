@@ -30,6 +30,7 @@ import { formatNetworkKey, parseNetworkKey } from "../src/shards/store/ipfs-node
 import { SwarmkeepError } from "../src/base/statements/errors.js";
 import { parseJsonObject } from "../src/base/statements/json.js";
 import { decodeText } from "../src/base/statements/text.js";
+import { parseTime } from "../src/base/statements/time.js";
 import { parseNetwork } from "../src/acme/node/addresses.js";
 import { parseJson, parseJws } from "../src/acme/node/jws.js";
 import { parseAcmeSettings } from "../src/acme/node/settings.js";
@@ -88,6 +89,7 @@ export async function textTargets(): Promise<readonly FuzzTarget[]> {
     textTarget("parseTarget", `${"ab".repeat(32)}@one.example:7450#258`, parseTarget),
     textTarget("parseUser", "device:258", parseUser),
     textTarget("parseEther", "0.5 ETH", parseEther),
+    textTarget("parseTime", "2027-02-28T08:00:00+01:00", parseTime),
     textTarget("parseAddress", account, (text) => parseAddress(text, "--to")),
     textTarget("parseCount", "16", (text) => parseCount(text, "--count", 1_000)),
     textTarget("parseHours", "mon-fri 08:00-18:00", parseHours),

@@ -101,14 +101,14 @@ export function peerDevice(socket: TLSSocket, expected?: ExpectedPeers): DeviceC
 const decoded = new BoundedMap<string, DeviceCertificate>(256);
 
 /** Decodes a certificate that TLS has verified in this handshake; of a twin, its original. */
-export function decodedOnce(certificate: Uint8Array): DeviceCertificate {
+export function cachedDevice(certificate: Uint8Array): DeviceCertificate {
   const name = Buffer.from(certificate).toString("latin1");
   return decoded.remember(name, () => decodeDeviceCertificate(judgedCertificate(Uint8Array.from(certificate))));
 }
 
 /** OpenSSL has checked clientAuth or serverAuth, but it takes keyAgreement in the place of digitalSignature. */
 function signingDevice(certificate: Uint8Array): DeviceCertificate {
-  const device = decodedOnce(certificate);
+  const device = cachedDevice(certificate);
   if (device.x509.signsData) return device;
   throw new Refusal("wrong-kind", `the certificate of device ${device.index} lacks the usage digitalSignature`);
 }

@@ -37,7 +37,7 @@ import {
   partialTlsMaterial,
   storedTlsMaterial,
 } from "./tls-material.js";
-import { type ExpectedPeers, type PeerName, decodedOnce, nameRefusal, peerNames } from "./tls-peers.js";
+import { type ExpectedPeers, type PeerName, cachedDevice, nameRefusal, peerNames } from "./tls-peers.js";
 import { type TlsRole, roleRefusal } from "./tls-roles.js";
 import { judgedCertificate } from "../../ca/core/x509/twin-original.js";
 import { hasOutageBudget } from "../../base/statements/mesh-times.js";
@@ -335,7 +335,7 @@ export class DeviceTls {
   }
 
   get #own(): DeviceCertificate {
-    return decodedOnce(derOfPem(Buffer.from(this.#material.chain)) as Uint8Array);
+    return cachedDevice(derOfPem(Buffer.from(this.#material.chain)) as Uint8Array);
   }
 
   /** @throws SwarmkeepError `not-a-client`, `not-a-server` */
@@ -457,7 +457,7 @@ async function listOf(
  */
 function fieldsOf(certificate: Uint8Array): ShownCertificate {
   try {
-    return decodedOnce(certificate);
+    return cachedDevice(certificate);
   } catch {
     // A watched server may admit any leaf of the group key, so a thief of that key must not escape the checks by an unusual one.
     const x509 = decodeX509Certificate(judgedCertificate(certificate), "peer");
