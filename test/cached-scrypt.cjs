@@ -1,5 +1,5 @@
 // Lets the program's processes share results of scrypt, since each command on a data folder derives the same key again.
-// scripts/tooling/mocha.mjs preloads this file. The keys are stored in the clear, which suits only the passphrases of tests.
+// test/setup.ts preloads this file. The keys are stored in the clear, which suits only the passphrases of tests.
 "use strict";
 const crypto = require("node:crypto");
 const { mkdir, readFile, rename, writeFile } = require("node:fs/promises");

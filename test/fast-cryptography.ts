@@ -1,6 +1,6 @@
 /**
  * Saves the time that parties in one process would spend on repeating each other's cryptography, or on arithmetic in
- * JavaScript. Each replacement returns what the original would. scripts/tooling/mocha.mjs applies them to most suites.
+ * JavaScript. Each replacement returns what the original would. test/setup.ts applies them to most suites.
  */
 import { ScalarMultiplier } from "@noble/curves/abstract/curve.js";
 import { bls12_381 } from "@noble/curves/bls12-381.js";

@@ -1,4 +1,4 @@
-/** A decoder of untrusted bytes for test/fuzz.test.ts. Each folder of src lists its own. */
+/** A decoder of untrusted bytes for test/fuzz.medium.test.ts. Each folder of src lists its own. */
 export interface FuzzTarget {
   /** Name of the exported function. */
   readonly name: string;

@@ -4,10 +4,8 @@ import { sep } from "node:path";
 
 import { expect } from "chai";
 
-import { ALLOWED_SKIPS, PROMISE_TESTS, SECRETS, THREAT_MODEL, promiseProblems } from "./promises.js";
+import { PROMISE_TESTS, SECRETS, THREAT_MODEL, promiseProblems } from "./promises.js";
 
-/** The suite refuses a file whose text has such a call, even in a string. */
-const SKIP = "skip";
 const CA = "docs/security/ca.md";
 const PART = "docs/security/est.md";
 const TEST = "test/key.test.ts";
@@ -21,7 +19,6 @@ const SOUND: Readonly<Record<string, string>> = {
   [PROMISE_TESTS]: ["1a", "1b", "2"].map(testsOf).join("\n"),
   [TEST]: 'it("refuses a thief", run);',
   [SOURCE]: 'const ROLE = "signer"; sealer.write(path);',
-  [ALLOWED_SKIPS]: "[]",
   "README.md": "See [promises 1b and 2](docs/security/ca.md#promise-1).",
   "src/part/other.ts": "",
 };
@@ -48,9 +45,8 @@ const FAULTS: Readonly<Record<string, readonly [file: string, from: string, to: 
   "a test in a line comment": [TEST, "it(", "// it(", "has no test"],
   "a test in a block comment": [TEST, 'it("refuses a thief", run);', '/*\nit("refuses a thief", run);\n*/', "has no"],
   "a test without a body": [TEST, ", run", "", "has no test"],
-  "a skipped test": [TEST, "it(", `it.${SKIP}(`, "skips tests"],
-  "a test that skips itself": [TEST, "run", `function () { this.${SKIP}(); }`, "skips tests"],
-  "a test file that is allowed to skip": [ALLOWED_SKIPS, "[]", `[{ "file": "${TEST}" }]`, "skips tests"],
+  "a skipped test": [TEST, "it(", "it.skip(", "skips tests"],
+  "a test that skips itself": [TEST, "run", "function () { this.skip(); }", "skips tests"],
   "a citation of an unknown promise": ["README.md", "and 2", "and 3", "promise 3, which does not exist"],
   "a citation of an unknown claim": ["README.md", "1b", "1c", "promise 1c, which does not exist"],
   "a link to another page": ["README.md", "ca.md", "est.md", "without a link to docs/security/ca.md#promise-1"],
@@ -65,7 +61,7 @@ const FAULTS: Readonly<Record<string, readonly [file: string, from: string, to: 
 describe("the promises of the threat model", () => {
   it("has tests for each claim, a promise for each secret, and no citation of another", () => {
     const patterns = ["*.md", "{docs,src,examples}/**/*.md", "src/**/*.ts", "test/**/*.test.ts"];
-    const paths = globSync([...patterns, PROMISE_TESTS, ALLOWED_SKIPS], { exclude: ["**/node_modules"] });
+    const paths = globSync([...patterns, PROMISE_TESTS], { exclude: ["**/node_modules"] });
     const files = new Map(paths.map((path) => [path.replaceAll(sep, "/"), readFileSync(path, "utf8")]));
     expect(promiseProblems(files)).to.deep.equal([]);
   });

@@ -5,7 +5,6 @@ const FOLDER = "docs/security/";
 export const THREAT_MODEL = "docs/design/threat-model.md";
 export const SECRETS = `${FOLDER}secrets.md`;
 export const PROMISE_TESTS = "test/promise-tests.md";
-export const ALLOWED_SKIPS = "test/allowed-skips.json";
 
 /** The text of each page, source file and test file, by its path. */
 export type Files = ReadonlyMap<string, string>;
@@ -106,13 +105,12 @@ function testListProblems(files: Files, labels: readonly string[]): string[] {
 function testProblems(files: Files, label: string, section: string): string[] {
   const [, ...entries] = section.split(/^- /m);
   if (entries.length === 0) return [`promise ${label} has no test`];
-  const allowedSkips = JSON.parse(files.get(ALLOWED_SKIPS) ?? "[]") as { file?: string }[];
   return entries.flatMap((entry) => {
     const [first = "", ...lines] = entry.trim().split("\n");
     const file = first.replaceAll("`", "");
     const source = files.get(file);
     if (source === undefined || !file.endsWith(".test.ts")) return [`promise ${label}: ${file} is not a test file`];
-    if (LEFT_OUT.test(source) || allowedSkips.some((skip) => skip.file === file)) return [`${file} skips tests`];
+    if (LEFT_OUT.test(source)) return [`${file} skips tests`];
     if (lines.length === 0) return [`promise ${label} names no test of ${file}`];
     const code = source.replaceAll(/^ *\/\*[^]*?\*\//gm, "");
     const titles = [...code.matchAll(/^ *it\((["'`])(.*?)\1,/gm)].map(([, , title]) => title);

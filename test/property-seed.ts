@@ -1,6 +1,6 @@
 /**
  * Gives each property of fast-check the same inputs in every run, so that a result depends on the code alone.
- * SWARMKEEP_SEED chooses others, and the long run draws it. scripts/tooling/mocha.mjs loads this file.
+ * SWARMKEEP_SEED chooses others, and the long run draws it. test/setup.ts loads this file.
  */
 import * as fc from "fast-check";
 

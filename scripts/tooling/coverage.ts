@@ -18,7 +18,7 @@ function node(...words: string[]): boolean {
 function typescript(folder: string, selection: string[]): boolean {
   const sources = ["--all", "--src=src", "--include=src/**", "--exclude=**/*.d.ts"];
   const reports = ["--reporter=text-summary", "--reporter=html", "--reporter=lcovonly", `--reports-dir=${folder}`];
-  const tests = [process.execPath, "scripts/tooling/test.mjs", ...selection];
+  const tests = ["npm", "test", "--", ...selection];
   const hasPassed = node("node_modules/c8/bin/c8.js", "--merge-async", ...sources, ...reports, ...tests);
   remove(`${folder}/tmp`);
   return hasPassed;

@@ -3,7 +3,7 @@
  * `npm run soak -- --load 600`: rotations while all cores are busy for 600 s, and afterwards.
  * `npm run soak -- --faults 100 [--seed 7]`: the fault campaign on a consortium's ledger (test/e2e/campaign).
  * `npm run soak -- --consortium current`: organisations join and leave (test/e2e/consortium). With `0.4.0`, that version founds the mesh.
- * `npm run soak -- --upgrade 0.3.0`: a mixed committee with the program of that version (test/e2e/upgrade.test.ts).
+ * `npm run soak -- --upgrade 0.3.0`: a mixed committee with the program of that version (test/e2e/upgrade.scenario.test.ts).
  *   `guide` follows the upgrade guide on a stored mesh of `up`, and `all` runs every released version and the guide.
  * `npm run soak -- --contracts 500 [--seed 7]`: that many runs of the model of the contracts (test/contracts/system).
  * `npm run soak -- --issuance 200 [--seed 7]`: that many runs of the model of issuance (test/ca/node/model).
@@ -21,7 +21,7 @@
  * `npm run soak -- --registrar`: a generated client as a factory line, and schemathesis (test/e2e/registrar-api.soak.ts).
  * `npm run soak -- --districts`: the page "Districts" with two meshes and a gateway, in a container.
  * `npm run soak -- --small-device`: the vectors and the scenario of swarmkeep-lite on MIPS, under emulation.
- * Each prints its report on standard output. The first two run test/e2e/soak.test.ts.
+ * Each prints its report on standard output. The first two run test/e2e/rotations.soak.ts.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
@@ -96,8 +96,8 @@ else if (registrar) registrarApi();
 else if (districts) runTests("test/deploy/districts.soak.ts");
 else if (smallDevice) onMips();
 else if (upgrade !== undefined) await upgrades(upgrade);
-else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.test.ts", "SYSTEM");
-else if (values.issuance !== undefined) model("issuance", "test/ca/node/model/model.test.ts", "ISSUANCE");
+else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.slow.test.ts", "SYSTEM");
+else if (values.issuance !== undefined) model("issuance", "test/ca/node/model/model.slow.test.ts", "ISSUANCE");
 else if (values.matrix !== undefined) matrix(Number(values.matrix), Number(values.seed ?? 1));
 else if (values.faults === undefined) rotations();
 else await campaign(Number(values.faults), Number(values.seed ?? 1));
@@ -170,7 +170,7 @@ async function upgrades(wanted) {
   if (absent !== undefined)
     refuse(`this checkout's history lacks Swarmkeep ${absent.version}: run git fetch --unshallow`);
   if (isWanted("guide") && !canShiftClock()) refuse("the guide's stored mesh needs its own clock: install libfaketime");
-  for (const { version } of chosen) runTests("test/e2e/upgrade.test.ts", { SWARMKEEP_SOAK_UPGRADE: version });
+  for (const { version } of chosen) runTests("test/e2e/upgrade.scenario.test.ts", { SWARMKEEP_SOAK_UPGRADE: version });
   if (isWanted("guide")) runTests("test/e2e/upgrade-guide.soak.ts");
 }
 
@@ -216,11 +216,11 @@ function matrix(plans, first) {
   const other = Object.keys(values).find((name) => name !== "matrix" && name !== "seed");
   if (other !== undefined) refuse(`--matrix excludes --${other}`);
   for (let seed = first; seed < first + plans; seed++)
-    runTests("test/matrix/matrix.test.ts", { SWARMKEEP_MATRIX_SEED: String(seed), SWARMKEEP_LONG_RUN: "1" });
+    runTests("test/matrix/matrix.scenario.test.ts", { SWARMKEEP_MATRIX_SEED: String(seed), SWARMKEEP_LONG_RUN: "1" });
 }
 
 function rotations() {
-  runTests("test/e2e/soak.test.ts", {
+  runTests("test/e2e/rotations.soak.ts", {
     SWARMKEEP_SOAK_EPOCHS: values.epochs ?? (values.load === undefined ? "2" : "0"),
     ...(values.load === undefined ? {} : { SWARMKEEP_SOAK_LOAD: values.load }),
     ...(values.seed === undefined ? {} : { SWARMKEEP_SOAK_SEED: values.seed }),
@@ -228,13 +228,13 @@ function rotations() {
 }
 
 function onMips() {
-  for (const file of ["embedded/vectors", "e2e/small-device"])
+  for (const file of ["embedded/vectors.medium", "e2e/small-device.scenario"])
     runTests(`test/${file}.test.ts`, { SWARMKEEP_SOAK_LITE: "mips" });
 }
 
 /** A failure sets the exit code, and later files still run. */
 function runTests(file, environment = {}) {
-  const { status } = spawnSync(process.execPath, ["scripts/tooling/mocha.mjs", file], {
+  const { status } = spawnSync(process.execPath, ["node_modules/mocha/bin/mocha.js", file], {
     stdio: "inherit",
     env: { ...process.env, ...environment },
   });

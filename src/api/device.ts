@@ -132,7 +132,7 @@ export { RemoteError } from "../base/net/error-body.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
 export { type RevocationReasonName, revocationReason } from "../base/statements/revocation-reason.js";
 
-// Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
+// Types and constants that the exports above refer to. test/api.medium.test.ts finds missing ones.
 export type { ObtainedRecord } from "../device/attestation/attestation.js";
 export type { EndorsementKey, StoredCertificates } from "../attestation/client/collectors/endorsement-key.js";
 export type { EvidenceSettings, MachineEvidence } from "../attestation/client/collectors/settings.js";

@@ -22,7 +22,7 @@ export {
 export { type DigestKey, DigestSigner } from "../ledger/digest-signer.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
 
-// Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
+// Types and constants that the exports above refer to. test/api.medium.test.ts finds missing ones.
 export type { CurveName } from "../base/crypto/ecdsa/types.js";
 export type { GroupKeys, VerificationKey } from "../base/crypto/outcome.js";
 export type { DeviceSignatures, SignatureScheme } from "../base/encoding/signatures.js";

@@ -27,7 +27,7 @@ export { type ShowRequest, type ShowResult, show } from "../registrar/operations
 export { type TightenRequest, type TightenResult, tighten } from "../registrar/operations/tighten.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
 
-// Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
+// Types and constants that the exports above refer to. test/api.medium.test.ts finds missing ones.
 export type { CertifiedKey, DeviceKey, TlsOnlyKey } from "../base/encoding/certified-key.js";
 export { KEY_TYPE, type KeyType } from "../base/statements/cose.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";

@@ -28,7 +28,7 @@ export {
 } from "../sealing/client/shard-opening.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
 
-// Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
+// Types and constants that the exports above refer to. test/api.medium.test.ts finds missing ones.
 export type { Clock } from "../base/runtime/clock.js";
 export type { ErrorKind, ErrorOptions } from "../base/statements/errors.js";
 export type { DataContext, ExpectedOrigin, Origin } from "../sealing/keys/sealed-data.js";

@@ -94,7 +94,7 @@ export {
 } from "../shards/keys/splitting.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
 
-// Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
+// Types and constants that the exports above refer to. test/api.medium.test.ts finds missing ones.
 export type { Bls, SignatureSet } from "../base/crypto/bls.js";
 export type { Hash } from "../base/crypto/merkle.js";
 export type { PackedTree } from "../base/crypto/packed-tree.js";

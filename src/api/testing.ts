@@ -9,7 +9,7 @@ export type { TestDevice, TestDeviceOptions, TestMessageOptions } from "../testi
 export type { TestProvider } from "../testing/chain.js";
 export { SwarmkeepError } from "../base/statements/errors.js";
 
-// Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
+// Types and constants that the exports above refer to. test/api.medium.test.ts finds missing ones.
 export type { FleetRegistry } from "../../typechain-types/FleetRegistry.js";
 export type { Generations } from "../../typechain-types/Generations.js";
 export type { GroupKeys } from "../../typechain-types/GroupKeys.js";

@@ -351,7 +351,7 @@ export {
 export { SwarmkeepError } from "../base/statements/errors.js";
 export { type RevocationReasonName, revocationReason } from "../base/statements/revocation-reason.js";
 
-// Types and constants that the exports above refer to. test/api.test.ts finds missing ones.
+// Types and constants that the exports above refer to. test/api.medium.test.ts finds missing ones.
 export type { Subject } from "../attestation/core/anonymous/claim-disclosure.js";
 export type { Bls, SignatureSet } from "../base/crypto/bls.js";
 export type { Hash, NodePlace } from "../base/crypto/merkle.js";

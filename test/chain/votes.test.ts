@@ -1,4 +1,4 @@
-/** The count of votes, on a simulated chain. `node/supervisor.test.ts` reads the commits of real engines. */
+/** The count of votes, on a simulated chain. `node/supervisor.scenario.test.ts` reads the commits of real engines. */
 import { createHash } from "node:crypto";
 
 import { expect } from "chai";

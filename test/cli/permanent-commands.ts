@@ -1,4 +1,4 @@
-/** The consent that scenarios give to permanent changes. test/e2e/confirmation.test.ts tests the commands without it. */
+/** The consent that scenarios give to permanent changes. test/e2e/confirmation.scenario.test.ts tests the commands without it. */
 
 /** Commands that a scenario runs with `--yes`. Those that show something to check first are left to each test. */
 const CONFIRMED = [

@@ -19,7 +19,7 @@ export const FOUNDING_FAILPOINTS: readonly (readonly string[])[] = [
 /** Places at which validators are killed while a device enrols. */
 export const ISSUING_FAILPOINTS = ["issued.before-append", "issued.after-append", "issuing.before-answer"] as const;
 
-/** Places at which validators are killed during a handover (rotation-crashes.test.ts, soak.test.ts). */
+/** Places at which validators are killed during a handover (rotation-crashes.scenario.test.ts, rotations.soak.ts). */
 export const ROTATION_FAILPOINTS = [
   "ceremony.before-erase",
   "ceremony.after-erase",
@@ -27,7 +27,7 @@ export const ROTATION_FAILPOINTS = [
   "inheritance.after-write",
 ] as const;
 
-/** The steps of a request to add devices, in their order. line.test.ts kills a process at each. */
+/** The steps of a request to add devices, in their order. line.mesh4.test.ts kills a process at each. */
 export const LINE_FAILPOINTS = [
   "idempotency.before-note",
   "idempotency.after-note",
@@ -39,7 +39,7 @@ export const LINE_FAILPOINTS = [
   "idempotency.after-answer",
 ] as const;
 
-/** The steps of `fleet replace`, in their order. life-cycle.test.ts kills the command at each. */
+/** The steps of `fleet replace`, in their order. life-cycle.mesh4.test.ts kills the command at each. */
 export const REPLACEMENT_FAILPOINTS = [
   "replace.before-revocation",
   "replace.after-revocation",
@@ -47,16 +47,16 @@ export const REPLACEMENT_FAILPOINTS = [
   "replace.after-hand-out",
 ] as const;
 
-/** The steps of signing a fleet's profile, in their order. profiles.test.ts kills `fleet add` at each. */
+/** The steps of signing a fleet's profile, in their order. profiles.scenario.test.ts kills `fleet add` at each. */
 export const PROFILE_FAILPOINTS = ["profile.before-record", "profile.after-record"] as const;
 
 /**
- * Failpoints that a validator does not reach within a day; test/base/runtime/kill.test.ts,
- * test/device/revocation/head-file.test.ts, test/fleet/killed-factory.test.ts, test/sealing/client/new-master.test.ts
+ * Failpoints that a validator does not reach within a day; test/base/runtime/kill.slow.test.ts,
+ * test/device/revocation/head-file.slow.test.ts, test/fleet/killed-factory.slow.test.ts, test/sealing/client/new-master.slow.test.ts
  * and the tests in test/commands/folders kill a process at each.
  */
 export const NOT_IN_A_VALIDATOR = [
-  // test/registrar/audit/killed.test.ts
+  // test/registrar/audit/killed.slow.test.ts
   "audit.order-stored",
   "audit.entries-stored",
 

@@ -407,7 +407,7 @@ const SHARED = {
 const shared = new Map<keyof typeof SHARED, Promise<ScenarioMesh>>();
 
 /**
- * Returns a mesh that is founded once in a process. Files that declare the same one in test/needs.json get the same
+ * Returns a mesh that is founded once in a process. The gate gives all files of the class `mesh4`, or `mesh7`, the same
  * process. A test that changes the mesh restores it, or founds its own.
  */
 export function sharedMesh(name: keyof typeof SHARED = "seven"): Promise<ScenarioMesh> {

@@ -91,7 +91,7 @@ export class StoredMesh {
 
   /**
    * The registry contains its validators' endpoints, so it can only run at its own ports. The runner starts no other
-   * test beside it (test/needs.json), and the reservation keeps away those of another checkout.
+   * test beside it (the class `alone`), and the reservation keeps away those of another checkout.
    */
   async untilPortsAreFree(): Promise<void> {
     const { chainPort, gatewayPort, validatorPorts } = this.#ports;

@@ -1,4 +1,4 @@
-/** Callers that wait for each other's proofs. mesh.test.ts has the proofs of a real chain. */
+/** Callers that wait for each other's proofs. mesh.medium.test.ts has the proofs of a real chain. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { expect } from "chai";

@@ -1,4 +1,4 @@
-/** Answers of `eth_getProof` with one wrong field each. state-proof.test.ts has the answers of real chains. */
+/** Answers of `eth_getProof` with one wrong field each. state-proof.medium.test.ts has the answers of real chains. */
 import { expect } from "chai";
 import { MaxUint256, type RlpStructuredData, ZeroAddress, ZeroHash, encodeRlp, id, toBeHex } from "ethers";
 

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 
 import type { Json } from "../registrar/http/client.js";
 
-/** test/docs.test.ts compares this file with the routes. */
+/** test/docs.medium.test.ts compares this file with the routes. */
 const DOCUMENT = "docs/reference/registrar-openapi.json";
 
 export function apiSurface(): string[] {

@@ -1,4 +1,4 @@
-/** The fixture of `swarmkeep/testing`. test/package/hardhat-example.test.ts passes its messages to a user's contract. */
+/** The fixture of `swarmkeep/testing`. test/package/hardhat-example.scenario.test.ts passes its messages to a user's contract. */
 import { expect } from "chai";
 import { ZeroAddress } from "ethers";
 import { network } from "hardhat";

@@ -6,9 +6,9 @@ export const SUBJECTS: Readonly<Record<string, { readonly sources: string[]; rea
       "src/ca/node/issuing/{pipeline,late-repeats,word-prover}.ts",
     ],
     tests: [
-      "test/ca/core/{issuance*,periods,request}.test.ts",
-      "test/ca/node/issuing/{issuing,pipeline,late-repeats,word-prover}.test.ts",
-      "test/est/node/first-boot-codes.test.ts",
+      "test/ca/core/{issuance*,periods,request}.{,medium.,slow.}test.ts",
+      "test/ca/node/issuing/{issuing,pipeline,late-repeats,word-prover}.{,medium.,slow.}test.ts",
+      "test/est/node/first-boot-codes.medium.test.ts",
     ],
   },
   verifiers: {
@@ -17,11 +17,11 @@ export const SUBJECTS: Readonly<Record<string, { readonly sources: string[]; rea
       "src/ca/core/{signed-message,verify-message,drl,head-mark,head-memory,grace}.ts",
     ],
     tests: [
-      "test/ca/core/{certificate,verify,bundle,roots/*,succession,signed-message,drl,head-memory,head-model,grace}.test.ts",
+      "test/ca/core/{certificate,verify,bundle,roots/*,succession,signed-message,drl,head-memory,head-model,grace}.{,medium.,slow.}test.ts",
     ],
   },
   proofs: {
     sources: ["src/ledger/{state-proof,trie-proof,block-header,receipts/*}.ts"],
-    tests: ["test/ledger/{state-proof*,trie-proof,block-header,revocation-proofs,receipts/*}.test.ts"],
+    tests: ["test/ledger/{state-proof*,trie-proof,block-header,revocation-proofs,receipts/*}.{,medium.,slow.}test.ts"],
   },
 };

@@ -1,6 +1,6 @@
 /**
  * Examples for the help, the manual pages and docs/reference/commands.md. Each belongs to the command with whose words it begins.
- * test/cli/help.test.ts parses them, and requires one for each command.
+ * test/cli/help.medium.test.ts parses them, and requires one for each command.
  */
 export const EXAMPLES: readonly string[] = [
   "start --once",

@@ -1,4 +1,4 @@
-/** Decoders of the messages about anonymous credentials, for test/fuzz.test.ts. */
+/** Decoders of the messages about anonymous credentials, for test/fuzz.medium.test.ts. */
 import {
   decodePeriod,
   decodePeriodPayload,

@@ -1,4 +1,4 @@
-/** Decoders of evidence with valid inputs. hostile-evidence.test.ts attacks the verification as a whole. */
+/** Decoders of evidence with valid inputs. hostile-evidence.slow.test.ts attacks the verification as a whole. */
 import { decodeDcap, encodeDcap } from "../../../src/attestation/evidence/dcap.js";
 import { parseDcapQuote } from "../../../src/attestation/evidence/dcap-quote.js";
 import { decodeEvidenceFile, encodeEvidenceFile } from "../../../src/attestation/evidence/evidence-file.js";

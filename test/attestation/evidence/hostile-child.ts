@@ -1,6 +1,6 @@
 /**
  * Gives changed and oversized inputs to every verifier and decoder of evidence, in a process with little memory, and prints the
- * longest time for one input. hostile-evidence.test.ts starts it.
+ * longest time for one input. hostile-evidence.slow.test.ts starts it.
  */
 import crypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";

@@ -1,4 +1,4 @@
-/** The wait between empty blocks, on a simulated clock. `idle-ledger.test.ts` has real engines. */
+/** The wait between empty blocks, on a simulated clock. `idle-ledger.scenario.test.ts` has real engines. */
 import { expect } from "chai";
 
 import { FakeClock } from "../../../src/base/runtime/clock.js";

@@ -1,10 +1,10 @@
 /** The pages whose commands are run, by the mesh on which they run, in order. */
 export const TUTORIAL = "docs/begin/tutorial.md";
 
-/** Followed after the tutorial on its mesh, by test/package/install.test.ts. */
+/** Followed after the tutorial on its mesh, by test/package/install.scenario.test.ts. */
 export const ON_ONE_MACHINE = ["docs/operate/one-machine.md"];
 
-/** Followed by test/e2e/guides.test.ts; the first founds the mesh. */
+/** Followed by test/e2e/guides.scenario.test.ts; the first founds the mesh. */
 export const ON_FOUNDED_MESH = [
   "docs/operate/found-a-mesh.md",
   "docs/devices/manage-a-fleet.md",
@@ -33,18 +33,18 @@ export const ONLY_IN_PRODUCTION = {
 
 /** Followed on eight containers by test/deploy/production.soak.ts. */
 export const IN_PRODUCTION = "docs/begin/production.md";
-/** Its commands are for the mesh of that page. test/e2e/invitation.test.ts replaces a registrar without the packages. */
+/** Its commands are for the mesh of that page. test/e2e/invitation.scenario.test.ts replaces a registrar without the packages. */
 export const AFTER_A_THEFT = "docs/operate/thefts.md";
 
-/** Followed with the real Vault and mosquitto by test/e2e/common-names.test.ts. */
+/** Followed with the real Vault and mosquitto by test/e2e/common-names.mesh4.test.ts. */
 export const MOVING_IN = "docs/other-software/move-in.md";
-/** The section of that page that test/fleet/former-ca/step-ca.test.ts follows. */
+/** The section of that page that test/fleet/former-ca/step-ca.slow.test.ts follows. */
 export const FROM_STEP_CA = "From step-ca";
 
-/** Followed by test/e2e/profiles.test.ts, which gives the certificates to the real programs. */
+/** Followed by test/e2e/profiles.scenario.test.ts, which gives the certificates to the real programs. */
 export const PROFILES = "docs/other-software/profiles.md";
 
-/** Followed on the mesh of `up` by test/e2e/small-device.test.ts. */
+/** Followed on the mesh of `up` by test/e2e/small-device.scenario.test.ts. */
 export const SMALL_DEVICES = "docs/devices/small-devices.md";
 
 /** Followed with two meshes, under systemd, by test/deploy/districts.soak.ts. */
@@ -53,5 +53,5 @@ export const DISTRICTS = "docs/options/districts.md";
 /** This section needs a mesh of an older version, and is followed by test/e2e/upgrade-guide.soak.ts instead. */
 export const ON_STORED_UP = { page: "docs/operate/upgrade.md", section: "The mesh of `up`" } as const;
 
-/** Followed on the mesh of `up` by test/e2e/attested-custody.test.ts. */
+/** Followed on the mesh of `up` by test/e2e/attested-custody.scenario.test.ts. */
 export const WATCHING_A_REPAIR = "docs/options/watch-a-repair.md";

@@ -1,4 +1,4 @@
-/** Compares docs/reference with the code. test/docs.test.ts generates its pages. */
+/** Compares docs/reference with the code. test/docs.medium.test.ts generates its pages. */
 import { readFileSync } from "node:fs";
 
 import { expect } from "chai";

@@ -1,4 +1,4 @@
-/** Decoders of the messages about the P-256 issuer's key, for test/fuzz.test.ts. */
+/** Decoders of the messages about the P-256 issuer's key, for test/fuzz.medium.test.ts. */
 import * as messages from "../../../src/issuer/core/key-messages.js";
 import * as records from "../../../src/issuer/core/record.js";
 import { type FuzzTarget, fuzzTarget } from "../../fuzz-target.js";

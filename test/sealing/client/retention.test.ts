@@ -1,4 +1,4 @@
-/** The ordinary life of sealed data; sealing.test.ts has losses, revocation and delegated keys. */
+/** The ordinary life of sealed data; sealing.slow.test.ts has losses, revocation and delegated keys. */
 import { expect } from "chai";
 
 import { CHUNK_LENGTH } from "../../../src/shards/keys/deterministic-aead.js";

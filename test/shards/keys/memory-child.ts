@@ -1,5 +1,5 @@
 /**
- * Reconstructs a key, holds it until the test continues, and then erases it. memory.test.ts searches the memory of this
+ * Reconstructs a key, holds it until the test continues, and then erases it. memory.slow.test.ts searches the memory of this
  * process.
  */
 import { once } from "node:events";

@@ -1,4 +1,4 @@
-/** Single steps of a root history. root-history.test.ts follows whole histories through bundles. */
+/** Single steps of a root history. root-history.medium.test.ts follows whole histories through bundles. */
 import { expect } from "chai";
 
 import { decodeX509Certificate } from "../../../../src/base/encoding/x509/x509.js";

@@ -1,4 +1,4 @@
-/** PKCS#10 requests, encoded with the DER writer of `src`. pkcs10.test.ts compares them with requests by openssl. */
+/** PKCS#10 requests, encoded with the DER writer of `src`. pkcs10.medium.test.ts compares them with requests by openssl. */
 import { p256 } from "@noble/curves/nist.js";
 import { bytesToNumberBE, numberToBytesBE } from "@noble/curves/utils.js";
 

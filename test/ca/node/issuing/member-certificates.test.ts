@@ -1,5 +1,5 @@
 /**
- * Certificates that a validator presents in TLS, out of office and across restarts. test/e2e/interoperability.test.ts
+ * Certificates that a validator presents in TLS, out of office and across restarts. test/e2e/interoperability.mesh4.test.ts
  * covers those that it gets in office.
  */
 import { writeFile } from "node:fs/promises";

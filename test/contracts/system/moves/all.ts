@@ -23,8 +23,8 @@ export const namesOf = (moves: Partial<typeof MOVES>): MoveName[] => Object.keys
 
 export const LEFT_OUT: Readonly<Record<string, string>> = {
   "ceremony.complain": "It judges a sealed share, and the model's dealings have none. See KeyCeremony.fuzz.test.ts.",
-  "ceremony.malformed": "It needs a malformed dealing, and then acts like a complaint. See KeyCeremony.test.ts.",
-  "recovery.adoptTheft": "Only the group keys call it, as a part of `takeOver`. See Recovery.theft.test.ts.",
+  "ceremony.malformed": "It needs a malformed dealing, and then acts like a complaint. See KeyCeremony.slow.test.ts.",
+  "recovery.adoptTheft": "Only the group keys call it, as a part of `takeOver`. See Recovery.theft.slow.test.ts.",
   "attestations.enforce": "It needs no key, and applies deadlines that the swarm signed. See AttestationHolds.test.ts.",
-  "attestations.confirmCandidates": "Like `enforce`, it only applies signed deadlines. See AttestedDraw.test.ts.",
+  "attestations.confirmCandidates": "Like `enforce`, it only applies signed deadlines. See AttestedDraw.slow.test.ts.",
 };

@@ -1,4 +1,4 @@
-/** Places at which faults.test.ts kills each member of a handover, and test/e2e/issuer.test.ts real processes at some. */
+/** Places at which faults.slow.test.ts kills each member of a handover, and test/e2e/issuer.scenario.test.ts real processes at some. */
 export const ISSUER_FAILPOINTS = [
   "issuer.before-share",
   "issuer.after-share",

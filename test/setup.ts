@@ -1,0 +1,57 @@
+/** Mocha loads this file in each of its processes, before any test (`mocha` in package.json). */
+import { relative, resolve, sep } from "node:path";
+
+import { IS_LONG_RUN } from "./long-run.js";
+import "./property-seed.js";
+
+/**
+ * Files in a part's folder run with test/fast-cryptography.ts, except for these: scenarios, measurements, and tests of
+ * the cryptography itself.
+ */
+const REAL_CRYPTOGRAPHY = ["e2e/", "bench/", "base/", "attestation/anonymous/scheme.", "contracts/BLS12381."];
+/** The addresses and names of test networks. */
+const UNPROXIED =
+  "localhost,127.0.0.1,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,192.0.2.0/24,198.18.0.0/15,fc00::/7,.test,.invalid,.internal";
+/** Longer than the timers and idle connections that end by themselves. */
+const EXIT_MILLISECONDS = 90_000;
+
+/** Sets the variables that Mocha's workers and the programs of tests inherit. */
+export function mochaGlobalSetup(): void {
+  const { env } = process;
+  env["NODE_ENV"] ??= "test";
+  // It cuts the start of each program by a fifth.
+  env["NODE_COMPILE_CACHE"] = resolve("cache/node");
+  // The proxy of this machine remains for package managers.
+  if (Object.keys(env).some((name) => /^https?_proxy$/i.test(name)))
+    env["no_proxy"] = env["NO_PROXY"] = `${UNPROXIED},${env["no_proxy"] ?? env["NO_PROXY"] ?? ""}`;
+  if (!IS_LONG_RUN)
+    env["NODE_OPTIONS"] = `${env["NODE_OPTIONS"] ?? ""} --require ${JSON.stringify(resolve("test/cached-scrypt.cjs"))}`;
+}
+
+/** Fails a run whose process stays alive, since one forgotten socket would make it wait for ever. */
+export function mochaGlobalTeardown(): void {
+  setTimeout(() => {
+    console.error(`error: the process still runs after its last test, with ${process.getActiveResourcesInfo().join()}`);
+    process.exit(1);
+  }, EXIT_MILLISECONDS).unref();
+}
+
+function allowsFastCryptography({ file = "" }: Mocha.Suite): boolean {
+  const path = relative("test", file).replaceAll(sep, "/");
+  return /^\w+\//.test(path) && !REAL_CRYPTOGRAPHY.some((start) => path.startsWith(start));
+}
+
+let fast: typeof import("./fast-cryptography.js") | undefined;
+
+/** With `--parallel` these enclose each file, and otherwise all files together. */
+export const mochaHooks: Mocha.RootHookObject = {
+  async beforeAll(this: Mocha.Context) {
+    if (IS_LONG_RUN || !this.test?.parent?.suites.every(allowsFastCryptography)) return;
+    fast = await import("./fast-cryptography.js");
+    fast.startFastCryptography();
+  },
+  afterAll() {
+    fast?.endFastCryptography();
+    fast = undefined;
+  },
+};
