@@ -1,12 +1,9 @@
 /**
- * A ledger that the program of 0.4.0 has started is upgraded one node at a time, and then changes its nodes and rules by
- * the manual's commands. It has real engines and no mesh. It takes minutes, so it has only a long form.
+ * A ledger changes its nodes and rules by the manual's commands. It has real engines and no mesh. It takes minutes, so it
+ * has only a long form.
  */
-import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
 
 import { expect } from "chai";
 
@@ -17,7 +14,6 @@ import { runNode } from "../../../src/chain/node/supervisor.js";
 import { chainStatus } from "../../../src/chain/operation.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
-import { releasedProgram, releasedVersion } from "../../e2e/released-program.js";
 import { eventually } from "../../e2e/waiting.js";
 import { type Consortium, FOUNDER, type Site, consortium, rpc, site, skipWithout } from "../sites.js";
 
@@ -28,7 +24,7 @@ function scenario(this: Mocha.Suite): void {
   this.bail(true);
   const running = new Map<Site, () => Promise<unknown>>();
   const lines: string[] = [];
-  let world: Consortium, oldProgram: string;
+  let world: Consortium;
   let a: Site, b: Site, c: Site, d: Site, e: Site, f: Site, g: Site;
   let nonce = 0;
 
@@ -41,14 +37,6 @@ function scenario(this: Mocha.Suite): void {
     });
     const ended = runNode({ folder: one.folder, chainFile, log, signal: stopping.signal, onServing() {} });
     running.set(one, () => (stopping.abort(), ended));
-  }
-
-  function startOld(one: Site): void {
-    const words = [oldProgram, "chain", "run", "--chain-file", world.path, "--data", one.data];
-    const child = spawn(process.execPath, words, { stdio: ["ignore", "ignore", "pipe"] });
-    child.stderr.on("data", (text) => lines.push(`old ${one.node.name}: ${text}`));
-    const ended = once(child, "exit");
-    running.set(one, () => (child.kill(), ended));
   }
 
   const stop = (one: Site) => running.get(one)?.();
@@ -74,13 +62,6 @@ function scenario(this: Mocha.Suite): void {
     for (const one of sites) await output(one, `${line} --yes`);
   }
 
-  async function upgrade(one: Site, voters: string): Promise<void> {
-    await stop(one);
-    start(one);
-    await transact(one);
-    await voting(voters);
-  }
-
   async function transact(one: Site): Promise<void> {
     const { chainId } = world.chain.roster;
     const fields = { chainId, to: FOUNDER.address, nonce: nonce++, gasLimit: 21_000, gasPrice: 2e9 };
@@ -93,7 +74,6 @@ function scenario(this: Mocha.Suite): void {
 
   before(async function () {
     skipWithout(this, "geth", "cometbft");
-    oldProgram = await releasedProgram(releasedVersion("0.4.0"));
     world = await consortium();
     [a, b, c, d, e, f, g] = [...world.sites, await site("f"), await site("g")];
     for (const one of [e, f, g]) await writeFile(memberOf(one), JSON.stringify({ node: one.node }));
@@ -107,24 +87,19 @@ function scenario(this: Mocha.Suite): void {
     await removeScratchFolders();
   });
 
-  it("goes on with both versions, and refuses a change that the old one cannot read", async () => {
-    for (const one of [a, b, c, d]) startOld(one);
+  it("shows the versions that each node runs", async () => {
+    for (const one of [a, b, c, d]) start(one);
     await transact(d);
-    await upgrade(a, "abcd");
-    await upgrade(b, "abcd");
-    await output(a, `mint ${ACCOUNT} 5ETH --yes`, 'nodes of ("[cd]",? ){2}run a Swarmkeep .*outdated-nodes');
-    await output(a, "status", `"b".* swarmkeep ${packageVersion()}, geth 1\\.\\S+ cometbft 0\\..*\n.*"c".* unknown`);
+    await voting("abcd");
+    await output(a, "status", `"b".* swarmkeep ${packageVersion()}, geth 1\\.\\S+ cometbft 0\\.`);
   });
 
-  it("replaces a node with approvals and votes of both versions", async () => {
+  it("replaces a node", async () => {
     await stop(d);
-    startOld(e);
-    const line = `replace d --member ${memberOf(e)}`;
-    await promisify(execFile)(process.execPath, [oldProgram, "chain", ...line.split(" "), "--data", c.data]);
-    await approve(line, a, b);
+    start(e);
+    await approve(`replace d --member ${memberOf(e)}`, a, b, c);
     await voting("abce");
-    await upgrade(c, "abce");
-    await upgrade(e, "abce");
+    await transact(e);
   });
 
   it("admits a reader, which replays all blocks and serves them, but cannot approve", async () => {

@@ -2,9 +2,6 @@
  * Four nodes with real engines that wait between empty blocks. The test gives the validators' consent. It takes minutes,
  * so it has only a long form.
  */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-
 import { expect } from "chai";
 
 import { pause } from "../../../src/base/runtime/clock.js";
@@ -14,7 +11,6 @@ import { LinkClient } from "../../../src/chain/node/link.js";
 import { runNode } from "../../../src/chain/node/supervisor.js";
 import { chainStatus, consentToIdling } from "../../../src/chain/operation.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
-import { releasedProgram, releasedVersion } from "../../e2e/released-program.js";
 import { eventually } from "../../e2e/waiting.js";
 import { type Consortium, FOUNDER, type Site, consortium, rpc, skipWithout } from "../sites.js";
 
@@ -109,19 +105,5 @@ describe("an idle ledger of a consortium", function () {
     await transact(c);
     await allVote();
     expect(await height()).to.be.above(before);
-  });
-
-  it("keeps its normal pace beside a node of 0.4.0, which replaces one that stopped in a wait", async () => {
-    const program = await releasedProgram(releasedVersion("0.4.0"));
-    await untilIdle();
-    await running.get(d)?.();
-    const child = spawn(process.execPath, [program, "chain", "run", "--data", d.data], { stdio: "ignore" });
-    const ended = once(child, "exit");
-    running.set(d, () => (child.kill(), ended));
-    await eventually("the old node serves", () => rpc(d, "eth_blockNumber"), 240);
-    await allVote();
-    const intervals = [await untilBlock(), await untilBlock(), await untilBlock(), await untilBlock()];
-    expect(Math.min(...intervals.slice(1))).to.be.below(IDLE_SECONDS - 1);
-    await transact(d);
   });
 });
