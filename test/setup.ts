@@ -41,17 +41,18 @@ function allowsFastCryptography({ file = "" }: Mocha.Suite): boolean {
   return /^\w+\//.test(path) && !REAL_CRYPTOGRAPHY.some((start) => path.startsWith(start));
 }
 
-let fast: typeof import("./fast-cryptography.js") | undefined;
+let restore: (() => void) | undefined;
 
 /** With `--parallel` these enclose each file, and otherwise all files together. */
 export const mochaHooks: Mocha.RootHookObject = {
   async beforeAll(this: Mocha.Context) {
     if (IS_LONG_RUN || !this.test?.parent?.suites.every(allowsFastCryptography)) return;
-    fast = await import("./fast-cryptography.js");
+    const fast = await import("./fast-cryptography.js");
     fast.startFastCryptography();
+    restore = fast.endFastCryptography;
   },
   afterAll() {
-    fast?.endFastCryptography();
-    fast = undefined;
+    restore?.();
+    restore = undefined;
   },
 };

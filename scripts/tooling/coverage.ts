@@ -14,11 +14,11 @@ function node(...words: string[]): boolean {
   return spawnSync(process.execPath, words, { stdio: "inherit", env }).status === 0;
 }
 
-/** @param selection arguments of `npm test` */
+/** @param selection arguments of Mocha; without any, `npm test` is measured */
 function typescript(folder: string, selection: string[]): boolean {
   const sources = ["--all", "--src=src", "--include=src/**", "--exclude=**/*.d.ts"];
   const reports = ["--reporter=text-summary", "--reporter=html", "--reporter=lcovonly", `--reports-dir=${folder}`];
-  const tests = ["npm", "test", "--", ...selection];
+  const tests = selection.length === 0 ? ["npm", "test"] : ["npx", "mocha", ...selection];
   const hasPassed = node("node_modules/c8/bin/c8.js", "--merge-async", ...sources, ...reports, ...tests);
   remove(`${folder}/tmp`);
   return hasPassed;
@@ -36,9 +36,7 @@ function contracts(folder: string, selection: string[]): boolean {
   renameSync(lcov, `${folder}/lcov.info`);
   remove("coverage/data");
   if (!hasPassed) {
-    console.log(
-      "Tests of gas, size and bytecode fail on instrumented code. `npm test -- contracts` judges the real code.",
-    );
+    console.log("Tests of gas, size and bytecode fail on instrumented code. `npx hardhat test` judges the real code.");
   }
   return true;
 }

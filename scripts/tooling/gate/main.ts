@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 
+import { canShiftClock, shiftedClock } from "../test-clock.mjs";
 import { changeSince } from "./change.js";
 import { programsOf, promiseTitles, testFiles } from "./files.js";
 import { type Run, runsOf } from "./runs.js";
@@ -18,6 +19,7 @@ const { values } = parseArgs({
     base: { type: "string" },
     // The number of tests that have passed in `npm test`, for the last line.
     passed: { type: "string", default: "0" },
+    "days-ahead": { type: "string" },
     list: flag,
     programs: flag,
     bail: flag,
@@ -29,13 +31,21 @@ const failures: string[] = [];
 const running = new Set<ChildProcess>();
 let hasStopped = false;
 
+function refuse(problem: string): never {
+  console.error(`error: ${problem}`);
+  process.exit(2);
+}
+
+function shiftDate(days: string): void {
+  if (!/^\d{1,5}$/.test(days)) refuse(`--days-ahead takes days from 0 to 99999, such as 730, not ${days}`);
+  if (!canShiftClock()) refuse("--days-ahead cannot set the clock: install the package libfaketime");
+  Object.assign(process.env, shiftedClock(86_400 * Number(days)));
+}
+
 function select(): Selection {
   if (!values.all) return gateOf(testFiles(), new Set(promiseTitles().keys()), changeSince(values.base));
   const [index = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(values.shard)?.slice(1).map(Number) ?? [];
-  if (index < 1 || index > count) {
-    console.error(`error: --shard takes i/n with i from 1 to n, not ${values.shard}`);
-    process.exit(2);
-  }
+  if (index < 1 || index > count) refuse(`--shard takes i/n with i from 1 to n, not ${values.shard}`);
   return { whole: testFiles().filter((_, i) => i % count === index - 1), promised: [], hasSolidity: index === 1 };
 }
 
@@ -77,6 +87,7 @@ async function drain(queue: IteratorObject<Run>): Promise<void> {
 async function test(selection: Selection): Promise<void> {
   const options = (["bail", "forbid-pending"] as const).filter((name) => values[name]).map((name) => `--${name}`);
   const { background, scenarios, alone } = runsOf(selection, ["--forbid-only", ...options]);
+  if (values["days-ahead"] !== undefined) shiftDate(values["days-ahead"]);
   mkdirSync(LOGS, { recursive: true });
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, stop);
   // A scenario needs about one core. The second one starts when the other tests have ended.

@@ -60,6 +60,8 @@ function drawn(files: readonly string[], count: number, commit: string): string[
  * @param cited the files that have a test of a promise
  */
 export function gateOf(files: readonly string[], cited: ReadonlySet<string>, change: Change): Selection {
+  const absent = WIDE_CHANGE.find((path) => !files.includes(path));
+  if (absent !== undefined) throw new Error(`${absent} does not exist: replace it in ${import.meta.filename}`);
   // The tests of a scenario are steps, which cannot run apart.
   const isFixed = (path: string): boolean =>
     classOf(path) === "medium" || EVERY_GATE.test(path) || (isScenario(path) && cited.has(path));
