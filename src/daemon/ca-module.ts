@@ -1,5 +1,5 @@
 /** The CA in a validator: certificates through the agent's protocol, EST and ACME, and revocations. */
-import { RELEASES, releaseOf } from "../ledger/compat/release.js";
+import { RELEASES, releaseOf } from "../ledger/release.js";
 import { FROST_KIND } from "../committee/core/member-messages.js";
 import { type PostEvery, postingOn } from "../committee/client/running-costs.js";
 import { listingHeaders } from "../ca/core/listing-news.js";

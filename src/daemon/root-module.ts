@@ -15,7 +15,7 @@ import { withRootHeaders } from "../ca/node/root-news.js";
 import type { RootDocumentsPart } from "../ca/node/roots/root-documents.js";
 import type { Stores } from "../ca/node/stores.js";
 import type { DaemonHost, DaemonModule } from "../committee/node/published.js";
-import { releaseOf } from "../ledger/compat/release.js";
+import { releaseOf } from "../ledger/release.js";
 import { contractsAt } from "../ledger/contracts.js";
 import { MeshRecords } from "../ledger/mesh-records.js";
 import { readOpenRecovery } from "../ledger/open-recovery.js";

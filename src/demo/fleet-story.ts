@@ -15,7 +15,7 @@ import { readProvisioning } from "../device/store.js";
 import { type BatchFolder, openBatchFolder } from "../fleet/batch-folder.js";
 import { readDeliveredTrust } from "../ca/client/provisioning/delivered-keys.js";
 import { type DeviceLot, provisionBatch, range, writeProvisioning } from "../fleet/factory.js";
-import { RELEASES } from "../ledger/compat/release.js";
+import { RELEASES } from "../ledger/release.js";
 import { blockTime, withSender } from "../committee/client/ledger.js";
 import { type RegistrarFolder, batchesFolder } from "../fleet/registrar-folder.js";
 import { openMaster } from "../shards/client/registrar/shard-master.js";

@@ -6,7 +6,7 @@
 import { EventFragment, FunctionFragment, type Interface, type ParamType, type Result } from "ethers";
 
 import { type AnyContractName, INTERFACES, type MeshAddresses } from "../ledger/contracts.js";
-import { FIRST_RELEASE, type Release } from "../ledger/compat/release.js";
+import { FIRST_RELEASE, type Release } from "../ledger/release.js";
 import { ADOPTION_CLOSED } from "../ledger/mesh-history.js";
 import type { LedgerLog } from "../ledger/source.js";
 import { type CallReader, type LogReader, type Shown, callReader, logReader, argumentName } from "./abi.js";

@@ -13,7 +13,7 @@ import { LedgerError, isTransientLedgerError } from "../ledger/errors.js";
 import { HeadSignal } from "../ledger/heads.js";
 import { readOpenRecovery } from "../ledger/open-recovery.js";
 import { type Places, type MoveEvidence, placesOf } from "../ledger/places.js";
-import { type Release, releaseOf } from "../ledger/compat/release.js";
+import { type Release, releaseOf } from "../ledger/release.js";
 import { pause } from "../base/runtime/clock.js";
 import { Chain } from "./chain.js";
 import type { CompanionAddresses } from "../base/runtime/mesh-file.js";

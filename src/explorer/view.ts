@@ -3,7 +3,7 @@
  * its answers), `server.ts` (tables and routes) and `page.tsx`. It is hidden if the mesh lacks its contracts.
  */
 import type { Endpoint } from "../ledger/endpoint.js";
-import type { Release } from "../ledger/compat/release.js";
+import type { Release } from "../ledger/release.js";
 import type { AnyContractName, MeshAddresses } from "../ledger/contracts.js";
 import type { Database } from "./database.js";
 import type { Decoder, MeshContracts } from "./decoding.js";

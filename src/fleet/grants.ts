@@ -7,7 +7,7 @@ import { ZeroAddress } from "ethers";
 import { expectRemedies } from "../committee/client/compat/older-contracts.js";
 import { INTERFACES } from "../ledger/contracts.js";
 import type { Fleet, Grant, Projection } from "../ledger/projection.js";
-import { GRANT_COUNTING, RELEASES } from "../ledger/compat/release.js";
+import { GRANT_COUNTING, RELEASES } from "../ledger/release.js";
 import type { Receipt, TransactionSender } from "../ledger/sender.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { parseCount } from "../base/runtime/option-values.js";

@@ -6,7 +6,7 @@
  */
 import type { Provider } from "ethers";
 
-import { RELEASES, type ReleaseRules, releaseOf } from "./compat/release.js";
+import { RELEASES, type ReleaseRules, releaseOf } from "./release.js";
 import { type MeshAddresses, type MeshContracts, contractsAt } from "./contracts.js";
 import { LedgerError } from "./errors.js";
 import { candidateCalls, reportLostRemovals } from "./late/candidates.js";

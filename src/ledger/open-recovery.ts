@@ -5,7 +5,7 @@
 import { ZeroAddress } from "ethers";
 
 import { when } from "../base/statements/time.js";
-import { RELEASES, type Release } from "./compat/release.js";
+import { RELEASES, type Release } from "./release.js";
 import type { MeshContracts } from "./contracts.js";
 
 /** Stages of a request, as numbered by the contract. */

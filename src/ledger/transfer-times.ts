@@ -1,5 +1,5 @@
 /** Reads when fleets were transferred, which their events do not say (docs/protocol/ledger.md, section 1.4). */
-import { RELEASES, releaseOf } from "./compat/release.js";
+import { RELEASES, releaseOf } from "./release.js";
 import type { LedgerEvent } from "./events.js";
 import type { Places } from "./places.js";
 import type { Endpoint } from "./endpoint.js";

@@ -1,7 +1,7 @@
 /** The registrar of the local mesh, with a grant that is given again each year. */
 import { ZeroAddress } from "ethers";
 
-import { RELEASES } from "../ledger/compat/release.js";
+import { RELEASES } from "../ledger/release.js";
 import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";

@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { AbiCoder, dataSlice, getBytes, keccak256, type ParamType } from "ethers";
 
-import { MAXIMUM_BATCHES } from "../../src/ledger/compat/release.js";
+import { MAXIMUM_BATCHES } from "../../src/ledger/release.js";
 import { mappingSlot } from "../../src/ledger/storage-layout.js";
 import { DrlTree, MAXIMUM_INDEXES } from "../../src/ca/core/drl-tree.js";
 import { FAR, NO_SIGNATURE, SCOPES, addressBytes, connection, gasOf, opened, word, type Mesh } from "./mesh.js";

@@ -2,7 +2,7 @@
 import { p256 } from "@noble/curves/nist.js";
 import { AbiCoder, type Addressable, ZeroAddress, getBytes, hexlify, id, keccak256, solidityPacked } from "ethers";
 
-import { releaseOf } from "../../src/ledger/compat/release.js";
+import { releaseOf } from "../../src/ledger/release.js";
 import {
   FAR,
   GROUP_SECRET,

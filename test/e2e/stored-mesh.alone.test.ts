@@ -8,7 +8,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { expect } from "chai";
 
 import { takeNumbers } from "../../src/device/shards/shard-counters.js";
-import { NEWEST_RELEASE } from "../../src/ledger/compat/release.js";
+import { NEWEST_RELEASE } from "../../src/ledger/release.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import type { Ended } from "./processes.js";
 import { StoredMesh } from "./stored-mesh.js";

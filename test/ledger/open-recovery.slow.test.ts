@@ -12,7 +12,7 @@ import { Follower } from "../../src/explorer/follower.js";
 import { storeRecovery, storedRecovery } from "../../src/explorer/stored-recovery.js";
 import { factsOf } from "../../src/explorer/views/overview/facts.js";
 import { healthOf } from "../../src/explorer/views/overview/health.js";
-import { REQUEST_LIFETIME } from "../../src/ledger/compat/release.js";
+import { REQUEST_LIFETIME } from "../../src/ledger/release.js";
 import { type OpenRecovery, describeRecovery, readOpenRecovery } from "../../src/ledger/open-recovery.js";
 import type { GenesisMember } from "../../src/operator/mesh/genesis.js";
 import { continueRecovery, requestRecovery } from "../../src/operator/mesh/recovery.js";

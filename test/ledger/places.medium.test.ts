@@ -14,7 +14,7 @@ import { MeshReader } from "../../src/ledger/mesh-reader.js";
 import { addressesOf, placesOf } from "../../src/ledger/places.js";
 import { Projection } from "../../src/ledger/projection.js";
 import { provenPlaces } from "../../src/ledger/proven-places.js";
-import { RELEASES, releaseOf } from "../../src/ledger/compat/release.js";
+import { RELEASES, releaseOf } from "../../src/ledger/release.js";
 import { LedgerSource } from "../../src/ledger/source.js";
 import { type Mesh, openMesh, word } from "../contracts/mesh.js";
 import { move, prepare, register, revoke, use } from "../contracts/move-fixture.js";

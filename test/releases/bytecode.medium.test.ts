@@ -5,7 +5,7 @@ import { brotliDecompressSync } from "node:zlib";
 
 import { expect } from "chai";
 
-import { NEWEST_RELEASE } from "../../src/ledger/compat/release.js";
+import { NEWEST_RELEASE } from "../../src/ledger/release.js";
 
 type ByContract = Readonly<Record<string, string>>;
 

@@ -14,7 +14,7 @@ import {
   authenticRecord,
 } from "../../ca/core/attestation-record.js";
 import { type MeshContext, type SigningStatus, committeeTrust, notInOffice } from "../../committee/node/published.js";
-import { RELEASES, releaseOf } from "../../ledger/compat/release.js";
+import { RELEASES, releaseOf } from "../../ledger/release.js";
 import type { LedgerSource } from "../../ledger/source.js";
 import { PENDING_ROOM, type PendingRecords } from "./pending-records.js";
 import { hashLeaf } from "./record-summary.js";

@@ -1,6 +1,6 @@
 /** Checks how many devices and batches a registrar can still register. */
 import type { Grant } from "../../ledger/projection.js";
-import { MAXIMUM_BATCHES, RELEASES } from "../../ledger/compat/release.js";
+import { MAXIMUM_BATCHES, RELEASES } from "../../ledger/release.js";
 import { DEADLINES } from "../../base/statements/deadlines.js";
 import { scopeContains } from "../../base/statements/scope.js";
 import { grantsAndFleets } from "../../fleet/grants.js";

@@ -2,7 +2,7 @@
 import { hasSecondListFormat } from "../../ca/core/x509/list-format.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
-import { NEWEST_RELEASE, RELEASES, type Release } from "../../ledger/compat/release.js";
+import { NEWEST_RELEASE, RELEASES, type Release } from "../../ledger/release.js";
 import { type Finding, ok, warning } from "./finding.js";
 
 const remedy = (command: string): string =>

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { ZeroAddress } from "ethers";
 
 import { parseAddress } from "../../ledger/address.js";
-import { GRANT_COUNTING } from "../../ledger/compat/release.js";
+import { GRANT_COUNTING } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action, alignColumns } from "../../terminal/command.js";

@@ -6,7 +6,7 @@ import { endWithholding, keyedPositions, release, withhold } from "../../fleet/c
 import { policyOf, quotaPeriodOf } from "../../fleet/fleet-policy.js";
 import { placeOf } from "../../fleet/registrar.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
-import { GRANT_COUNTING } from "../../ledger/compat/release.js";
+import { GRANT_COUNTING } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { LIFETIMES, checkedScope, parseCount, parseDuration } from "../../base/runtime/option-values.js";
 import { visibleText } from "../../base/statements/text.js";

@@ -1,7 +1,7 @@
 /** Whether the contracts still accept decisions of the group keys in office. */
 import { ZeroAddress } from "ethers";
 
-import { RELEASES } from "../../ledger/compat/release.js";
+import { RELEASES } from "../../ledger/release.js";
 import { keysDisabled, meshDissolved } from "../core/disabled-keys.js";
 import type { MeshLedger } from "./ledger.js";
 

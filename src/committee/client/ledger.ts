@@ -17,7 +17,7 @@ import { LedgerError } from "../../ledger/errors.js";
 import { newestState, storedAddresses } from "../../ledger/moves/stored-state.js";
 import { checkSuccessor } from "../../ledger/moves/successor-check.js";
 import { type Places, placesOf } from "../../ledger/places.js";
-import { RELEASES, type Release, releaseOf } from "../../ledger/compat/release.js";
+import { RELEASES, type Release, releaseOf } from "../../ledger/release.js";
 import { TransactionSender } from "../../ledger/sender.js";
 import { PaymentJournal } from "../../ledger/payment-journal.js";
 import { SharedSender } from "../../ledger/shared-sender.js";

@@ -1,6 +1,6 @@
 /** The committee in a validator: ceremonies, terms of office, rotation, repairs of shares, and measurements. */
 import { isEpochHeldByOwner } from "../../base/runtime/owner.js";
-import { RELEASES, releaseOf } from "../../ledger/compat/release.js";
+import { RELEASES, releaseOf } from "../../ledger/release.js";
 import { PATH } from "../core/api.js";
 import { MeasuringRunner } from "./measuring/measuring.js";
 import { Probed } from "./measuring/probe-answers.js";

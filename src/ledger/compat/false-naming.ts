@@ -17,7 +17,7 @@ import { type Naming, judgeNaming } from "../moves/place-reader.js";
 import { type MoveEvidence, type Places, placesOf } from "../places.js";
 import type { Projection } from "../projection.js";
 import { provenReading } from "../proven-places.js";
-import { RELEASES, releaseOf } from "./release.js";
+import { RELEASES, releaseOf } from "../release.js";
 import { ANCHOR_SLOTS } from "../storage-layout.js";
 
 /** Returns an error if an anchor before release 4 names a successor that is not authenticated. @throws LedgerError */

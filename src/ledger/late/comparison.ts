@@ -1,6 +1,6 @@
 /** Types and helpers for one comparison of a mesh's former contracts with the next ones (../late-records.ts). */
 import { inParallel } from "../../base/runtime/in-parallel.js";
-import type { ReleaseRules } from "../compat/release.js";
+import type { ReleaseRules } from "../release.js";
 import type { MeshAddresses, MeshContracts } from "../contracts.js";
 import type { PartState } from "../projection.js";
 import type { Call } from "../sender.js";

@@ -1,5 +1,5 @@
 /** Recognises the deployed code of the releases that this program knows. */
-import type { Release } from "../compat/release.js";
+import type { Release } from "../release.js";
 import { type CodeName, type CodeValues, compareCode } from "./code-print.js";
 import { CODE_PRINTS } from "./code-prints.js";
 

@@ -9,7 +9,7 @@ import { type MeshAddresses, contractsAt } from "../contracts.js";
 import { Endpoint, endpointBehind } from "../endpoint.js";
 import { LedgerError } from "../errors.js";
 import { LAG_BLOCKS } from "../pruning.js";
-import { RELEASES, releaseOf } from "../compat/release.js";
+import { RELEASES, releaseOf } from "../release.js";
 import { ANCHOR_SLOTS, OFFICE_SLOTS, bitsOf } from "../storage-layout.js";
 import type { MoveEvidence, NamedSuccessor, Place, PlaceReader } from "./place.js";
 import { type StoredState, addressIn, moveWindow, storedAddresses } from "./stored-state.js";

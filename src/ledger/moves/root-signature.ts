@@ -10,7 +10,7 @@ import { domainSeparator, statementDigest } from "../../base/statements/eip712.j
 import { INTERFACES } from "../contracts.js";
 import { LedgerError } from "../errors.js";
 import { ANCHOR_SLOTS } from "../storage-layout.js";
-import { RELEASES, releaseOf } from "../compat/release.js";
+import { RELEASES, releaseOf } from "../release.js";
 import { TrustAnchor__factory } from "../../../typechain-types/factories/TrustAnchor__factory.js";
 
 /** A mesh and the node from which it is read. */

@@ -8,7 +8,7 @@ import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { USUAL_RANGE } from "../block-ranges.js";
 import { submittedGenesis } from "../compat/submitted-genesis.js";
 import { CONTRACT_NAMES, type MeshAddresses } from "../contracts.js";
-import { RELEASES, type Release, isDowngrade, releaseOf } from "../compat/release.js";
+import { RELEASES, type Release, isDowngrade, releaseOf } from "../release.js";
 import { ANCHOR_SLOTS } from "../storage-layout.js";
 import { type CodeAt, knownCode } from "./known-code.js";
 import { type MeshAtNode, askAnchor, isSignedBy, rootKeyOf, storedGenesis } from "./root-signature.js";

@@ -1,7 +1,7 @@
 /** Undoes the choice of attested validators by a thief of the group keys (docs/protocol/attestation.md, section 8). */
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
-import { RELEASES } from "../../ledger/compat/release.js";
+import { RELEASES } from "../../ledger/release.js";
 import { LedgerError } from "../../ledger/errors.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 

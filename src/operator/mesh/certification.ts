@@ -31,7 +31,7 @@ import { type CertifiedNames, namesOf, withSharedNames } from "./certified-names
 import { authorshipOf, expectOwnNames, generationOf, inheritedCertificates, recordAsOwn } from "./own-certificates.js";
 import { expectInForce, halvesOf, readCertifiedState, readRoots } from "./root-state.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";
-import { RELEASES } from "../../ledger/compat/release.js";
+import { RELEASES } from "../../ledger/release.js";
 import { type OverlapChoice, certifyByFormerRoot } from "./former-root.js";
 
 /** Returns the newest generation and its keys from the ledger. @throws SwarmkeepError `no-group-keys` */

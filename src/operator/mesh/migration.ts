@@ -11,7 +11,7 @@ import { INTERFACES, type MeshAddresses, type MeshContracts } from "../../ledger
 import { LedgerError } from "../../ledger/errors.js";
 import { placesOf } from "../../ledger/places.js";
 import { signatureStruct } from "../../ledger/points.js";
-import { NEWEST_RELEASE, type Release, releaseOf } from "../../ledger/compat/release.js";
+import { NEWEST_RELEASE, type Release, releaseOf } from "../../ledger/release.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 import { during } from "../../base/runtime/activity.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";

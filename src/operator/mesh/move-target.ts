@@ -9,7 +9,7 @@ import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
 import { MESH_ADDRESSES } from "../../ledger/address-schema.js";
 import { type MeshAddresses, addressesAt } from "../../ledger/contracts.js";
-import { NEWEST_RELEASE, RELEASES, releaseOf } from "../../ledger/compat/release.js";
+import { NEWEST_RELEASE, RELEASES, releaseOf } from "../../ledger/release.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { expectDeployable, expectFunds } from "./deployment-checks.js";

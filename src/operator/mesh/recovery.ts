@@ -15,7 +15,7 @@ import { retry } from "../../base/runtime/retry.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { when } from "../../base/statements/time.js";
 import { expectUndissolved } from "../../committee/client/key-standing.js";
-import { RELEASES } from "../../ledger/compat/release.js";
+import { RELEASES } from "../../ledger/release.js";
 import { type AttestedFleet, restoreAttestedFleet } from "./attested-fleet.js";
 import { type RecentGrants, recentGrants } from "./recent-grants.js";
 import type { GenesisMember } from "./genesis.js";

@@ -2,7 +2,7 @@
 import { toHex0x } from "../../base/encoding/hex.js";
 import type { X509Certificate } from "../../base/encoding/x509/x509.js";
 import { expectRemedies } from "../../committee/client/compat/older-contracts.js";
-import { RELEASES } from "../../ledger/compat/release.js";
+import { RELEASES } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
 import { leftOutCertificates } from "../../ca/client/roots/ledger-certificates.js";

@@ -6,7 +6,7 @@ import { creationProblem } from "../../ledger/moves/creation-check.js";
 import { moveWindow, newestState, storedAddresses } from "../../ledger/moves/stored-state.js";
 import { checkSuccessor } from "../../ledger/moves/successor-check.js";
 import { expectLogsServed } from "../../ledger/node-history.js";
-import { RELEASES, type Release, releaseOf } from "../../ledger/compat/release.js";
+import { RELEASES, type Release, releaseOf } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshLedger, rootNumber } from "../../committee/client/ledger.js";
 import { type MeshParameters, parametersAt } from "../../committee/client/parameters.js";

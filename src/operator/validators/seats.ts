@@ -2,7 +2,7 @@
 import { ZeroAddress, toUtf8Bytes } from "ethers";
 
 import { toHex0x } from "../../base/encoding/hex.js";
-import { RELEASES } from "../../ledger/compat/release.js";
+import { RELEASES } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { keyStanding } from "../../committee/client/key-standing.js";

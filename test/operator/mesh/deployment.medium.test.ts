@@ -4,7 +4,7 @@ import { expect } from "chai";
 import { HDNodeWallet, hexlify } from "ethers";
 
 import { knownCode } from "../../../src/ledger/moves/known-code.js";
-import { NEWEST_RELEASE } from "../../../src/ledger/compat/release.js";
+import { NEWEST_RELEASE } from "../../../src/ledger/release.js";
 import { CONTRACT_NAMES, contractsAt } from "../../../src/ledger/contracts.js";
 import { Endpoint } from "../../../src/ledger/endpoint.js";
 import { LOCAL_CHAIN_ID, LOCAL_MNEMONIC, startLocalNode, type LocalNode } from "../../../src/ledger/local-node.js";

@@ -6,7 +6,7 @@ import { keyStanding } from "../../../src/committee/client/key-standing.js";
 import { VALIDATOR_STATES } from "../../../src/committee/client/ledger.js";
 import { SigningStatus } from "../../../src/committee/node/signing-status.js";
 import { holdDevices, revokeDevices } from "../../../src/fleet/revocation.js";
-import { REQUEST_LIFETIME } from "../../../src/ledger/compat/release.js";
+import { REQUEST_LIFETIME } from "../../../src/ledger/release.js";
 import { LedgerSource } from "../../../src/ledger/source.js";
 import { areKeysStolen } from "../../../src/ledger/state-check.js";
 import type { GenesisMember } from "../../../src/operator/mesh/genesis.js";

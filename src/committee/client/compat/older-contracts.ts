@@ -1,7 +1,7 @@
 /** Refusals and warnings for a mesh whose contracts are of an older release. */
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { falseNaming } from "../../../ledger/compat/false-naming.js";
-import { RELEASES } from "../../../ledger/compat/release.js";
+import { RELEASES } from "../../../ledger/release.js";
 import type { MeshLedger } from "../ledger.js";
 
 /**

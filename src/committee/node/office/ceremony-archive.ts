@@ -10,7 +10,7 @@ import { ZeroAddress } from "ethers";
 
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { CeremonyFeed } from "./ceremony-feed.js";
-import { RELEASES, releaseOf } from "../../../ledger/compat/release.js";
+import { RELEASES, releaseOf } from "../../../ledger/release.js";
 import { shapeOf } from "../../../ledger/dealing.js";
 import { blsPublicKey } from "../../../ledger/points.js";
 import type { Office } from "../../../ledger/projection.js";

@@ -6,7 +6,7 @@ import { type Provider, ZeroHash } from "ethers";
 import { provePossession, type Bls } from "../../../base/crypto/bls.js";
 import { blsKeyHash } from "../../../base/crypto/points.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
-import { RELEASES, releaseOf } from "../../../ledger/compat/release.js";
+import { RELEASES, releaseOf } from "../../../ledger/release.js";
 import { INTERFACES, type MeshContracts } from "../../../ledger/contracts.js";
 import type { MemberState } from "../../../ledger/members.js";
 import { publicKeyStruct, signatureStruct, tlsKeyStruct } from "../../../ledger/points.js";

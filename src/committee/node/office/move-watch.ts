@@ -8,7 +8,7 @@ import { toHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES, type MeshAddresses, contractsAt } from "../../../ledger/contracts.js";
 import { LedgerError } from "../../../ledger/errors.js";
 import type { Move } from "../../../ledger/places.js";
-import { RELEASES, releaseOf } from "../../../ledger/compat/release.js";
+import { RELEASES, releaseOf } from "../../../ledger/release.js";
 import type { BlockPosition } from "../chain/repeated-sender.js";
 import { LateCopying, type LateCopyingOptions } from "./late-copying.js";
 import { type MembershipOptions, expectUnreplacedKey, register, updateEntry } from "./membership.js";

@@ -6,7 +6,7 @@
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { blockTime } from "../../../ledger/block-time.js";
-import type { ReleaseRules } from "../../../ledger/compat/release.js";
+import type { ReleaseRules } from "../../../ledger/release.js";
 import { INTERFACES } from "../../../ledger/contracts.js";
 import { signatureStruct } from "../../../ledger/points.js";
 import type { Office, Projection } from "../../../ledger/projection.js";

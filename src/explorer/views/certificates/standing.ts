@@ -7,7 +7,7 @@ import { ZeroAddress, ZeroHash } from "ethers";
 import { HttpError } from "../../../base/net/error-body.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { keyStanding } from "../../../committee/client/key-standing.js";
-import { RELEASES, type Release } from "../../../ledger/compat/release.js";
+import { RELEASES, type Release } from "../../../ledger/release.js";
 import { type MeshContracts, contractsAt } from "../../../ledger/contracts.js";
 import { Chain } from "../../chain.js";
 import type { Database } from "../../database.js";

@@ -19,7 +19,7 @@ import { type Query, badParameter, notFound } from "../../query.js";
 import { solidityName } from "../../solidity-names.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { knownCode } from "../../../ledger/moves/known-code.js";
-import { NEWEST_RELEASE } from "../../../ledger/compat/release.js";
+import { NEWEST_RELEASE } from "../../../ledger/release.js";
 import { sourcesOf } from "./sources.js";
 import { expectationOf } from "./types.js";
 import {

@@ -3,7 +3,7 @@ import { ZeroAddress } from "ethers";
 
 import * as v from "../../../base/encoding/schema.js";
 import { describeSpace } from "../../../ca/core/names/space-words.js";
-import { RELEASES } from "../../../ledger/compat/release.js";
+import { RELEASES } from "../../../ledger/release.js";
 import type { Database } from "../../database.js";
 import { field, listOf, numberOf, sourceOf, textOf } from "../../records.js";
 import type { Args } from "../../json.js";

@@ -2,7 +2,7 @@
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { when } from "../../../base/statements/time.js";
 import { type MeshLedger, blockTime } from "../../../committee/client/ledger.js";
-import { RELEASES } from "../../../ledger/compat/release.js";
+import { RELEASES } from "../../../ledger/release.js";
 import { RECOVERY_STAGE } from "../../../ledger/open-recovery.js";
 import { type Proposal, ProposalKind, outdated } from "../proposal-kind.js";
 

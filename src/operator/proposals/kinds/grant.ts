@@ -14,7 +14,7 @@ import { describeSpace, spaceWarnings } from "../../../ca/core/names/space-words
 import { isOfUsages } from "../../../ca/core/profiles/profile-spaces.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { parseAddress } from "../../../ledger/address.js";
-import { GRANT_COUNTING } from "../../../ledger/compat/release.js";
+import { GRANT_COUNTING } from "../../../ledger/release.js";
 import { checkedScope, parseCount } from "../../../base/runtime/option-values.js";
 import { isScope } from "../../../base/statements/scope.js";
 import { when } from "../../../base/statements/time.js";

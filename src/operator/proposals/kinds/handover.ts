@@ -7,7 +7,7 @@ import { expectRemedies } from "../../../committee/client/compat/older-contracts
 import { type MeshLedger, assertNotMoving } from "../../../committee/client/ledger.js";
 import type { RepairApproval } from "../../../committee/core/repair.js";
 import { parseAddress } from "../../../ledger/address.js";
-import { RELEASES } from "../../../ledger/compat/release.js";
+import { RELEASES } from "../../../ledger/release.js";
 import { askValidators } from "../../mesh/signing-check.js";
 import { weightedCandidates } from "../../validators/seats.js";
 import { LIFETIME, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";

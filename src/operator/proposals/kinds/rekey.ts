@@ -1,6 +1,6 @@
 /** Re-keys: the committee generates new group keys. */
 import { namingNotes } from "../../../committee/client/compat/older-contracts.js";
-import { RELEASES } from "../../../ledger/compat/release.js";
+import { RELEASES } from "../../../ledger/release.js";
 import { when } from "../../../base/statements/time.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";

@@ -1,5 +1,5 @@
 /** Resizes: the number of seats of committees. */
-import { RELEASES } from "../../../ledger/compat/release.js";
+import { RELEASES } from "../../../ledger/release.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { parseCount } from "../../../base/runtime/option-values.js";
 import {

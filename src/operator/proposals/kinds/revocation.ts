@@ -2,7 +2,7 @@
 import { toHex0x } from "../../../base/encoding/hex.js";
 import { parseAddress } from "../../../ledger/address.js";
 import type { Fleet, Projection } from "../../../ledger/projection.js";
-import { RELEASES } from "../../../ledger/compat/release.js";
+import { RELEASES } from "../../../ledger/release.js";
 import { MAXIMUM_GAS, mostGas } from "../../../ledger/transaction-cost.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { REVOCATION_REASON_NAMES, findReason, revocationReason } from "../../../base/statements/revocation-reason.js";

@@ -2,7 +2,7 @@
 import { ZeroHash, getAddress } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
-import { RELEASES } from "../../../ledger/compat/release.js";
+import { RELEASES } from "../../../ledger/release.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { readMeshFile } from "../../../base/runtime/mesh-file.js";
 import { when } from "../../../base/statements/time.js";

@@ -1,6 +1,6 @@
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { readMeshState } from "../../../committee/client/mesh-state.js";
-import { RELEASES } from "../../../ledger/compat/release.js";
+import { RELEASES } from "../../../ledger/release.js";
 
 /**
  * Returns the number of a fleet's newest shard map; 0 if there is none.

@@ -24,7 +24,7 @@ import { COPY_STAGGER_SECONDS, LateCopying } from "../../../../src/committee/nod
 import { EntryWatch, ensureRegistered } from "../../../../src/committee/node/office/membership.js";
 import { PAUSE_SECONDS } from "../../../../src/committee/node/office/move-pause.js";
 import { MoveWatch, type MoveWatchOptions } from "../../../../src/committee/node/office/move-watch.js";
-import { RELEASES } from "../../../../src/ledger/compat/release.js";
+import { RELEASES } from "../../../../src/ledger/release.js";
 import { RotationRunner } from "../../../../src/committee/node/office/rotation.js";
 import { stakeLimit } from "../../../../src/committee/node/office/stake-limit.js";
 import { type MeshContext, meshContext } from "../../../../src/committee/node/mesh-context.js";

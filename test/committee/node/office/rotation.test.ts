@@ -1,7 +1,7 @@
 import { expect } from "chai";
 import { type TransactionDescription, toBeHex, zeroPadValue } from "ethers";
 
-import { RELEASES, type Release } from "../../../../src/ledger/compat/release.js";
+import { RELEASES, type Release } from "../../../../src/ledger/release.js";
 import { INTERFACES } from "../../../../src/ledger/contracts.js";
 import type { LedgerEvent } from "../../../../src/ledger/events.js";
 import type { LedgerSource } from "../../../../src/ledger/source.js";

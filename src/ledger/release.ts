@@ -4,7 +4,7 @@
  */
 import { AbiCoder, type Provider, id } from "ethers";
 
-import { LedgerError } from "../errors.js";
+import { LedgerError } from "./errors.js";
 
 export type Release = 1 | 2 | 3 | 4 | 5;
 
