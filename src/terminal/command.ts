@@ -350,7 +350,7 @@ const ELSEWHERE: ReadonlyMap<string | undefined, string> = new Map([
   ],
 ]);
 
-/** The way forward for options that the previous release had (docs/upgrades/to-0-8.md), by their names. */
+/** The way forward for options that the previous release had (docs/upgrades/checklist.md), by their names. */
 const REMOVED: ReadonlyMap<string | undefined, string> = new Map([
   ["require-origin", "Use `shards open --fleet` or `shards open --device`, which require a proven origin."],
   ["accept-forged", "Leave it out, and open the file with the key alone: no bundle, fleet or device."],

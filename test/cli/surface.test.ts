@@ -38,7 +38,7 @@ function commandsBelow(command: Command, words: readonly string[]): string[] {
   ];
 }
 
-const CHECKLIST = await readFile(new URL("../../docs/upgrades/to-0-8.md", import.meta.url), "utf8");
+const CHECKLIST = await readFile(new URL("../../docs/upgrades/checklist.md", import.meta.url), "utf8");
 
 /** Whether one step of the checklist names the line's export, or its command and option. */
 function isInChecklist(line: string): boolean {

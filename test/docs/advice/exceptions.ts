@@ -44,7 +44,7 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "src/chain/roster.ts": "replacement",
 
   // Options that were removed.
-  "docs/upgrades/to-0-8.md": "--require-origin --accept-forged --refuse-ended",
+  "docs/upgrades/checklist.md": "--require-origin --accept-forged --refuse-ended",
 
   // A former spelling, and options of a command that the text does not name.
   "docs/internals/common-changes.md": "--collect",

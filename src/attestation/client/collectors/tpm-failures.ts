@@ -21,7 +21,7 @@ const FAILURES = {
     codes: [0x921],
     problem: "the TPM is locked against guessing of passwords, as it is after several power cuts",
     advice:
-      "Wait for its recovery time, or run `tpm2_dictionarylockout --clear-lockout`. To prevent it, replace an attestation key that an older version created (docs/upgrades/to-0-3.md).",
+      "Wait for its recovery time, or run `tpm2_dictionarylockout --clear-lockout`. To prevent it, replace an attestation key that an older version created (docs/upgrades/checklist.md).",
   },
   password: {
     codes: [0x08e, 0x0a2],
