@@ -135,6 +135,11 @@ describe("architecture", () => {
     expect(violations((from, to) => isSide(to, "node") && !mayUse(from, to))).to.deep.equal([]);
   });
 
+  it("keeps the lenient reader of certificate files out of protocols, validators and devices", () => {
+    const isStrict = ({ path }: Source): boolean => /^(device|est|acme|coap|daemon)\/|\/(core|node)\//.test(path);
+    expect(violations((from, to) => isStrict(from) && to.path.startsWith("base/encoding/files/"))).to.deep.equal([]);
+  });
+
   it("builds sealing on shards, and on no other optional part", () => {
     expect(
       violations((from, to) => from.top === "sealing" && ["custody", "attestation"].includes(to.top)),

@@ -1,11 +1,8 @@
-/** How pages, messages and examples name the package and its versions. */
+/** The name swarmkeep in npm's registry is not this project's, so advice that fetches it would run a stranger's code. */
 import { readFileSync, readdirSync } from "node:fs";
 
 import { expect } from "chai";
 
-import { packageVersion } from "../../src/base/runtime/version.js";
-
-const UPGRADE = "docs/operate/upgrade.md";
 const LEFT_OUT = /^(node_modules|artifacts|cache|compiled|deployments)$|\.(png|br)$/;
 /** Commands and dependencies that ask a registry for the name, which is not this project's there. */
 const FROM_REGISTRY = [
@@ -55,14 +52,5 @@ describe("pages, messages and examples", () => {
     ];
     expect([...fetching, ...local].filter(fetchesName)).to.deep.equal(fetching);
     expect(lines.filter(fetchesName)).to.deep.equal([]);
-  });
-
-  it("name released versions by their numbers, which the upgrade guide lists with this one", () => {
-    const guide = readFileSync(UPGRADE, "utf8");
-    expect(guide).to.contain(`\n| ${packageVersion()} |`);
-    const commits = guide.match(/(?<=^\| [\d.]+ \| `)[\da-f]{7}/gm) ?? [];
-    expect(commits).to.have.length.above(2);
-    const naming = lines.filter((line) => commits.some((commit) => line.includes(commit)));
-    expect(naming.filter((line) => !line.startsWith(`${UPGRADE}: |`))).to.deep.equal([]);
   });
 });

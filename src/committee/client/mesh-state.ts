@@ -1,6 +1,6 @@
 /**
  * The state of a mesh for commands, up to the newest block. This is the only place where a command reads events from the
- * mesh's first block, which test/history-readers.test.ts checks.
+ * mesh's first block, since nodes drop history.
  */
 import type { ContractRunner } from "ethers";
 
