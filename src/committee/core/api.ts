@@ -14,6 +14,7 @@ export const PATH = {
   statement: "/v1/statement",
   frostSign: "/v1/frost/sign",
   /** Member-to-member routes; see `member-messages.ts`. */
+  /** Takes one vote. Only members of Swarmkeep 0.7.0 send votes there. */
   vote: "/v1/vote",
   votes: "/v1/votes",
   frostCommit: "/v1/frost/commit",

@@ -5,7 +5,7 @@ import { type NamedMember, memberNamed } from "./operator-name.js";
 export const QUORUM_ADVICE =
   "Ask the operators to start these validators. If they run, check the network. `swarmkeep mesh status` shows the time left.";
 
-/** Such a member cannot renew its instance lease. Released clients need that code to repeat their request in a handover. */
+/** Such a member cannot renew its instance lease. Clients need that code to repeat their request in a handover. */
 export function quorumLost(missing: readonly NamedMember[]): SwarmkeepError {
   const which = missing.map(memberNamed).join(", ") || "empty seats";
   return new SwarmkeepError(`the mesh has lost its quorum; not ready: ${which}`, {

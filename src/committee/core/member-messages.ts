@@ -52,10 +52,6 @@ const readVote: Reader<Vote> = (value, field) => {
 
 const voteFields = ({ kind, number, seat, partial, evidence }: Vote) => [kind, number, seat, partial, evidence];
 
-export function encodeVote(vote: Vote): Uint8Array {
-  return encodeCbor(voteFields(vote));
-}
-
 export function decodeVote(encoded: Uint8Array): Vote {
   return readVote(decodeCbor(encoded, "vote", LIMITS), "vote");
 }
@@ -84,13 +80,9 @@ export function decodeVoteReceipts(encoded: Uint8Array, count: number): VoteRece
   return list(receipt, count, count)(decodeCbor(encoded, "voteReceipts", LIMITS), "voteReceipts");
 }
 
-/** Response to a vote: the complete swarm signature if it exists. */
+/** Response to a vote at `PATH.vote`: the complete swarm signature if it exists. */
 export function encodeVoteAnswer(signature: Uint8Array | undefined): Uint8Array {
   return encodeCbor(signature ?? null);
-}
-
-export function decodeVoteAnswer(encoded: Uint8Array): Uint8Array | undefined {
-  return nullable(bytes(96))(decodeCbor(encoded, "voteAnswer", LIMITS), "voteAnswer") ?? undefined;
 }
 
 /**

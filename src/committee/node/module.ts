@@ -36,7 +36,7 @@ export interface ValidatorModule extends DaemonModule {
   readonly termHooks?: TermHooks;
   /** Returns whether this module allows a candidate to take a seat. */
   isEligible?(account: string): boolean;
-  /** Takes the verified attestation record of a certificate request, the only way in which older agents return one. */
+  /** Takes the verified attestation record of a certificate request, in case the device has not returned it. */
   onAttestation?(record: Uint8Array): void;
   /** Returns the attestation records behind one entry (`batch`) of the attestation log, which the side port serves. */
   logBatch?(batch: number): Promise<Uint8Array | undefined>;

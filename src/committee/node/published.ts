@@ -3,7 +3,7 @@
  * test/architecture.test.ts), so anything not exported here is private.
  */
 export { Stagger } from "./chain/stagger.js";
-export { canonicalSignature } from "./compat/stored-signature.js";
+export { canonicalSignature } from "./network/stored-signature.js";
 export type { MeshContext } from "./mesh-context.js";
 export type { DaemonHost, DaemonModule, MemberHost, ValidatorHost, ValidatorModule } from "./module.js";
 export {

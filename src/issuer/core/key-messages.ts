@@ -11,10 +11,10 @@ export const ISSUER_KEY_PATH = {
   records: "/v1/issuer/records",
   /** GET, with `/<epoch>`: the validator's term key; public, since dealers may have left office. */
   termKey: "/v1/issuer/term-key",
-  /** POST, with `/<epoch>`: a request of threshold ECDSA to the receiver's seat in that epoch. */
-  step: "/v1/issuer/step",
-  /** POST, with `/<epoch>`: several such requests (`step-batch.ts`). */
+  /** POST, with `/<epoch>`: requests of threshold ECDSA to the receiver's seat in that epoch (`step-batch.ts`). */
   batch: "/v1/issuer/batch",
+  /** POST, with `/<epoch>`: one such request. Only members of Swarmkeep 0.7.0 send requests there. */
+  step: "/v1/issuer/step",
 } as const;
 
 /** Maximum length of a signing request in bytes. Larger messages, such as CRLs, are only referred to in the request. */

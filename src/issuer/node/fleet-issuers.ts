@@ -27,7 +27,6 @@ import {
 import { FLEET_ISSUER_PATH } from "../../ca/core/paths.js";
 import { ISSUER_HEADER } from "../../ca/core/issuer-name.js";
 import { decodeRequest } from "../../ca/core/request.js";
-import { fleetIssuersListing } from "./compat/choice-listing.js";
 import { listFile } from "../../ca/node/replication/record-files.js";
 import { RecordStore } from "../../ca/node/replication/record-store.js";
 import type { RecordKind } from "../../ca/node/replication/replicated-store.js";
@@ -52,7 +51,6 @@ interface StoredChoice {
 export class FleetIssuers {
   readonly store: RecordStore<StoredChoice>;
   readonly #options: FleetIssuersOptions;
-  readonly #listing: Route;
 
   private constructor(options: FleetIssuersOptions) {
     this.#options = options;
@@ -74,7 +72,6 @@ export class FleetIssuers {
       withRoom: (choices) => this.#withRoom(choices),
     };
     this.store = new RecordStore(kind, listFile(path, MAXIMUM_FLEET_ISSUERS_LENGTH));
-    this.#listing = fleetIssuersListing(this.store, () => options.nowSeconds());
   }
 
   /** Loads the fleets' issuer choices from disk. @throws SwarmkeepError `record-damaged` */
@@ -110,7 +107,7 @@ export class FleetIssuers {
     return choice === undefined ? {} : { [ISSUER_HEADER]: [choice.issuer, choice.issued].join(" ") };
   }
 
-  /** Returns the routes that store and list the choices. @param limited throws for too many requests */
+  /** Returns the routes that store and return a fleet's choice. @param limited throws for too many requests */
   routes(limited: (exchange: Exchange) => void): Route[] {
     return [
       {
@@ -124,7 +121,6 @@ export class FleetIssuers {
           return { body: encodeCbor(issued) };
         },
       },
-      this.#listing,
       {
         method: "GET",
         path: `${FLEET_ISSUER_PATH.choices}/:fleet`,
@@ -158,8 +154,8 @@ export class FleetIssuers {
   #check(choice: FleetIssuer, tolerance: number): void {
     const { separator, projection, nowSeconds } = this.#options;
     const { fleetId, issued } = choice;
-    // Older versions stored other encodings of a signature, so normalise it before verifying. This is harmless, since
-    // the encoding does not affect which of a fleet's choices wins.
+    // A stored choice may have another encoding of its signature, so normalise it before verifying. This is harmless,
+    // since the encoding does not affect which of a fleet's choices wins.
     const signature = canonicalSignature(choice.signature);
     const digest = fleetIssuerDigest(separator, choice);
     expectOfRegistrar(projection, { fleetId, digest, signature, issued, devices: [] }, "issuer settings");

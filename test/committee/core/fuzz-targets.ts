@@ -426,7 +426,7 @@ export const protocolTargets: readonly FuzzTarget[] = [
   target<member.Vote>(
     "decodeVote",
     [{ kind: 1, number: 9, seat: 1, partial, evidence }],
-    member.encodeVote,
+    (vote) => member.encodeVotes([vote]).subarray(1),
     member.decodeVote,
   ),
   target<member.Vote[]>(
@@ -448,12 +448,6 @@ export const protocolTargets: readonly FuzzTarget[] = [
     })),
     member.encodeFrostCommitRequest,
     member.decodeFrostCommitRequest,
-  ),
-  target<Uint8Array | undefined>(
-    "decodeVoteAnswer",
-    [undefined, new Uint8Array(96)],
-    member.encodeVoteAnswer,
-    member.decodeVoteAnswer,
   ),
   target<batch.FrostBatch>(
     "decodeFrostBatch",

@@ -55,16 +55,14 @@ describe("fleets' choices of issuer in a validator", () => {
     expect((await take(signed())).issuer).to.equal("ed25519");
   });
 
-  it("serves the fleets' current choices of issuer from a cached encoding", async () => {
-    const all = async (): Promise<Uint8Array> => {
-      const route = book.routes(() => undefined).find((one) => one.method === "GET" && !one.path.includes(":"));
-      return (await (route as Route).handle({} as Exchange)).body;
-    };
+  it("serves a fleet's current choice of issuer, and no list of all fleets", async () => {
+    const routes = book.routes(() => undefined).filter(({ method }) => method === "GET");
+    expect(routes.map((route) => route.path)).to.deep.equal(["/v1/fleet-issuers/:fleet"]);
+    const choicesOf = async (fleet: string): Promise<Uint8Array> =>
+      (await (routes[0] as Route).handle({ parameters: { fleet } } as unknown as Exchange)).body;
     await take(signed());
-    expect(await all()).to.equal(await all());
-    expect(await all()).to.deep.equal(encodeFleetIssuers([signed()]));
-    book = await open();
-    expect(await all()).to.deep.equal(encodeFleetIssuers([signed()]));
+    expect(await choicesOf("1")).to.deep.equal(encodeFleetIssuers([signed()]));
+    expect(await choicesOf("2")).to.deep.equal(encodeFleetIssuers([]));
   });
 
   it("breaks a tie between two choices of issuer regardless of their order of arrival", async () => {

@@ -2,7 +2,6 @@
  * Coordinates the generation of a shared key, or its resharing to another committee. The coordinator ("proposer")
  * relays dealings and judges complaints, and learns no share.
  */
-import { versionForNewKey } from "../../compat/summed-keys.js";
 import { CURVES } from "./curve.js";
 import { unseal } from "./dealing.js";
 import type { Complaint, KeyDealing, SharingRequest } from "./messages.js";
@@ -44,7 +43,6 @@ export async function shareKey({ receivers, from, subject, isVote }: Proposal, s
   const { engine, term } = receivers;
   const receiving = new Run(receivers, signal);
   const dealing = from === undefined || from.dealers === receivers ? receiving : new Run(from.dealers, signal);
-  const need = from === undefined ? `, which needs ${versionForNewKey(term.f)}` : "";
   for (;;) {
     const fetched = await Promise.all(receiving.candidates(term.t).map((seat) => receiving.fetchTermKey(seat)));
     const keys = fetched.filter((key) => key !== undefined).sort((one, other) => one.seat - other.seat);
@@ -63,7 +61,7 @@ export async function shareKey({ receivers, from, subject, isVote }: Proposal, s
         receiving.ask(receiver.seat, "takeKey", request, ({ kind, value }) => {
           if (kind === "vote") {
             if (isVote(receiver.seat, key, value)) votes.set(receiver.seat, value);
-            else receiving.skip(receiver.seat, `its vote is not for this key${need}`);
+            else receiving.skip(receiver.seat, "its vote is not for this key");
           } else if (isJustified(receivers, sharing, dealings, receiver, place, value)) convicted.add(value.dealer);
           else receiving.convict(receiver.seat, `false complaint about dealer ${value.dealer}`);
         }),

@@ -2,7 +2,6 @@
  * The checks and computations of key generation and resharing that need no secret. Members and the coordinator use
  * them.
  */
-import { sumsDealings } from "../../compat/summed-keys.js";
 import { malformed } from "../../encoding/refusal.js";
 import { lagrangeAtZero } from "../lagrange.js";
 import { CURVES, type Point, sumOfCommitments } from "./curve.js";
@@ -27,6 +26,14 @@ interface Combination {
 
 export function keyOrderDigest(engine: PublicEngine, to: Term, order: SharingRequest): Uint8Array {
   return hash(engine, "keyOrder", to.id, order.previous ?? new Uint8Array(0), order.subject, ...order.receivers);
+}
+
+/**
+ * Whether a new key is the plain sum of its dealings, which is sound only for f = 1 (docs/protocol/issuer.md, section
+ * 2). All members have to compute the same key, so nothing that a peer says may influence this.
+ */
+function isPlainSum(f: number): boolean {
+  return f === 1;
 }
 
 /** One request to share a key among the members of `to`: either a new key, or the existing key `previous`. */
@@ -79,7 +86,7 @@ export class Sharing {
   #mix(dealings: readonly CheckedDealing[]): Combination {
     const [engine, curve] = [this.#engine, CURVES[this.#to.curve]];
     const all = dealings.map(({ commitments }) => commitments);
-    if (sumsDealings(this.#to.f)) return { commitments: sumOfCommitments(all), weights: all.map(() => 1n) };
+    if (isPlainSum(this.#to.f)) return { commitments: sumOfCommitments(all), weights: all.map(() => 1n) };
     const items = dealings.flatMap(({ dealer, dealing }) => [dealer.digest, dealing.commitments]);
     const weights = expand(engine, "weights", all.length, this.digest, ...items).map((wide) => curve.reduce(wide));
     const columns = Array.from({ length: this.#to.f + 1 }, (_, k) => all.map((points) => points[k] as Point));

@@ -54,7 +54,7 @@ export interface MemberSetup {
   /** Required for a resharing. */
   readonly incumbents?: Incumbents;
   /**
-   * Whether new keys are the plain sum of the dealings, as members of earlier versions compute them. Ignored once the
+   * Whether new keys are the plain sum of the dealings, as at contracts before release 5. Ignored once the
    * ceremony has ended, since the ledger then has the outcome's hash.
    */
   readonly sumsDealings?: boolean;

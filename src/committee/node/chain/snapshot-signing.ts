@@ -1,7 +1,7 @@
 /**
  * Collects the committee's signature on each snapshot, and publicly serves the newest signed snapshot
  * (docs/protocol/ledger.md, section 2.2). A member signs only a snapshot that it has built itself. Votes are pulled
- * instead of pushed, so that members on older versions without snapshots are neither disturbed nor rated as idle.
+ * instead of pushed, and do not count towards a member's participation.
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";

@@ -11,7 +11,7 @@ import type { Projection } from "../../../ledger/projection.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { canonicalSignature } from "../compat/stored-signature.js";
+import { canonicalSignature } from "./stored-signature.js";
 
 /** A message about some devices of one fleet, signed as an EIP-712 digest. */
 export interface RegistrarMessage {

@@ -175,7 +175,6 @@ export const ROUTE_TABLE: Readonly<Record<string, RouteRow>> = {
   "GET /v1/issuer/acme-place": ANYONE,
   "GET /v1/issuer/records/:number": ANYONE,
   "GET /v1/issuer/term-key/:epoch": ANYONE,
-  "GET /v1/fleet-issuers": ANYONE,
   "GET /v1/fleet-issuers/:fleet": ANYONE,
   "POST /v1/fleet-issuers": by("registrar"),
   "POST /v1/issuer/records": by("swarm"),

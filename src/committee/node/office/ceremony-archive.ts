@@ -180,7 +180,7 @@ export class CeremonyArchive {
     };
   }
 
-  /** Whether a running key generation is at contracts that members of earlier versions can still take part in. */
+  /** Whether a running key generation is at contracts of a release whose new keys are the plain sum of the dealings. */
   async #sumsDealings(id: bigint): Promise<boolean> {
     const { context, signingStatus, source } = this.#options;
     const [started] = signingStatus.projection.ceremonies.get(id) ?? [];

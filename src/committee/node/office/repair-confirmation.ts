@@ -1,5 +1,4 @@
 /** Asks the process at a validator's registered address whether a repair order is its own. */
-import { ifSupported } from "../../../base/compat/peer.js";
 import { fromHex0x } from "../../../base/encoding/hex.js";
 import { createClient } from "../../../base/net/client.js";
 import { parseEndpoint } from "../../../base/net/endpoint.js";
@@ -7,7 +6,6 @@ import { RemoteError } from "../../../base/net/error-body.js";
 import type { Contact } from "../../../ledger/members.js";
 import { PATH } from "../../core/api.js";
 import { type RepairRequest, encodeRepairRequest } from "../../core/repair.js";
-import { reportsMissingShare } from "../compat/missing-share.js";
 import type { MemberChannel } from "../network/peers.js";
 
 /** `denied` is any other answer of a process with the registered TLS key, such as one that is still starting. */
@@ -16,12 +14,11 @@ export type Confirmation = "confirmed" | "denied" | "unreachable";
 /** Milliseconds for the answer. Shorter than the late member's timeout for the commitments. */
 const TIMEOUT = 3_000;
 
-/** Never rejects. @param epoch of the committee in office */
+/** Never rejects. */
 export async function askForConfirmation(
   { credentials, connections }: Pick<MemberChannel, "credentials" | "connections">,
   { endpoint, tlsPin }: Contact,
   order: RepairRequest,
-  epoch: number,
   signal: AbortSignal = AbortSignal.timeout(TIMEOUT),
 ): Promise<Confirmation> {
   let client;
@@ -34,14 +31,8 @@ export async function askForConfirmation(
       credentials,
       shared: connections,
     });
-    const asked = client.request({
-      method: "POST",
-      path: PATH.repairConfirm,
-      body: encodeRepairRequest(order),
-      signal,
-    });
-    if ((await ifSupported("repair-confirmation", asked)) !== undefined) return "confirmed";
-    return (await reportsMissingShare(client, epoch, signal)) ? "confirmed" : "denied";
+    await client.request({ method: "POST", path: PATH.repairConfirm, body: encodeRepairRequest(order), signal });
+    return "confirmed";
   } catch (error) {
     return error instanceof RemoteError ? "denied" : "unreachable";
   } finally {

@@ -27,7 +27,7 @@ export interface RepairGuardOptions {
   readonly folder: string;
   /** Returns whether the late seat acknowledged its share in the order's ceremony. */
   readonly hasAcknowledged: (order: RepairRequest) => Promise<boolean>;
-  readonly confirm: (contact: Contact, order: RepairRequest, epoch: number) => Promise<Confirmation>;
+  readonly confirm: (contact: Contact, order: RepairRequest) => Promise<Confirmation>;
   readonly metrics: Metrics;
   readonly clock: Clock;
   readonly log: Logger;
@@ -95,7 +95,7 @@ export class RepairGuard {
   async #objection(
     order: RepairRequest,
     account: string,
-    { committee, projection }: Term,
+    { projection }: Term,
     isApproved: boolean,
   ): Promise<string | undefined> {
     const start = projection.ceremonies.get(BigInt(order.ceremony))?.[0]?.blockNumber ?? 0;
@@ -107,7 +107,7 @@ export class RepairGuard {
       .filter(({ endpoint }) => endpoint !== current.endpoint)
       .slice(0, FORMER_CONTACTS);
     const [answer, ...others] = await Promise.all(
-      [current, ...former].map((contact) => this.#options.confirm(contact, order, committee.epoch)),
+      [current, ...former].map((contact) => this.#options.confirm(contact, order)),
     );
     if (answer === "unreachable") return `the validator does not answer at ${visibleText(current.endpoint)}`;
     const denying = answer === "denied" ? current : former.find((_, i) => others[i] === "denied");

@@ -3,7 +3,6 @@
  * One batch is in flight at a time, and requests that arrive meanwhile form the next one. So a busy member shares HTTP
  * requests and disk writes between certificates, and an idle member does not wait.
  */
-import { lacks } from "../../../base/compat/peer.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type CommitmentAnswer, PATH } from "../../core/api.js";
 import { type BatchTopicRequest, MAXIMUM_BATCH, decodeBatchAnswer, encodeFrostBatch } from "../../core/frost-batch.js";
@@ -18,8 +17,8 @@ export const PRESENT_MILLISECONDS = 5_000;
 /** How long a commitment is used. This leaves a margin, since the other member keeps its nonces for 30 s. */
 const COMMITMENT_MILLISECONDS = 20_000;
 const TIMEOUT_MILLISECONDS = 2_000;
-/** Pause before commitments are requested again from a member that has failed, or that runs an older version. */
-const REST_MILLISECONDS = { failed: 5_000, outdated: 60_000 } as const;
+/** Pause before commitments are requested again from a member that has failed. */
+const REST_MILLISECONDS = 5_000;
 
 export interface BatchLinkOptions {
   readonly peers: Pick<Peers, "post">;
@@ -73,9 +72,9 @@ export class BatchLink {
   }
 
   /** Forgets the commitments of a member that has failed or cheated. */
-  drop(milliseconds: number = REST_MILLISECONDS.failed): void {
+  drop(): void {
     this.#stock = [];
-    this.#restsUntil = this.#options.now() + milliseconds;
+    this.#restsUntil = this.#options.now() + REST_MILLISECONDS;
   }
 
   /**
@@ -99,7 +98,7 @@ export class BatchLink {
       try {
         await this.#send(batch);
       } catch (error) {
-        this.drop(REST_MILLISECONDS[lacks("frost-batches", error) ? "outdated" : "failed"]);
+        this.drop();
         for (const { reject } of [...batch, ...this.#waiting.splice(0)]) reject(error);
       }
     } while (this.#waiting.length > 0);

@@ -3,14 +3,13 @@
  * terms with a dispute, and the newest lease of each other member.
  */
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
-import { type CborLimits, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
+import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
 import { boolean, bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { NONCE_LENGTH, type ShownLease } from "../../core/instance-lease.js";
 import { readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { currentLeaseFields } from "../compat/lease-file.js";
 
 /** Maximum number of members whose leases are stored. The least recently updated lease is evicted first. */
 const KEPT = 256;
@@ -57,6 +56,11 @@ const readStored = tuple<Stored>({
   ),
 });
 
+/** Adds the first field, `isSilenced`, to a lease file of Swarmkeep 0.1.0, which has only the other three. */
+function withSilenceField(value: CborValue): CborValue {
+  return Array.isArray(value) && value.length === 3 ? [false, ...value] : value;
+}
+
 export class LeaseStore {
   readonly #path: string;
   #number = 0;
@@ -82,7 +86,7 @@ export class LeaseStore {
     if (content === undefined) return store;
     try {
       const value = decodeCbor(content, "presences", LIMITS);
-      const { isSilenced, number, disputed, known } = readStored(currentLeaseFields(value), "presences");
+      const { isSilenced, number, disputed, known } = readStored(withSilenceField(value), "presences");
       store.#isSilenced = isSilenced;
       store.#number = number;
       store.#disputed = disputed;

@@ -8,19 +8,15 @@ import {
   MAXIMUM_VOTES,
   type Vote,
   type VoteReceipt,
-  decodeVoteAnswer,
   decodeVoteReceipts,
-  encodeVote,
   encodeVotes,
 } from "../../core/member-messages.js";
-import { SingleVoteSeats } from "../compat/single-votes.js";
 import type { Peers } from "../network/peers.js";
 
 export class VoteOutbox {
   readonly #peers: Pick<Peers, "post">;
   /** The votes that wait to be sent, by abort signal and seat. */
   readonly #batchers = new WeakMap<AbortSignal, Map<number, Batcher<Vote, VoteReceipt>>>();
-  readonly #older = new SingleVoteSeats();
 
   constructor(peers: Pick<Peers, "post">) {
     this.#peers = peers;
@@ -39,24 +35,10 @@ export class VoteOutbox {
   }
 
   async #post(seat: number, votes: readonly Vote[], signal: AbortSignal): Promise<readonly VoteReceipt[]> {
-    if (votes.length > 1) {
-      try {
-        const answer = await this.#older.tryBatch(seat, () =>
-          this.#peers.post(seat, PATH.votes, encodeVotes(votes), signal),
-        );
-        if (answer !== undefined) return decodeVoteReceipts(answer, votes.length);
-      } catch {
-        return votes.map(() => false);
-      }
-    }
-    return Promise.all(votes.map((vote) => this.#postSingle(seat, vote, signal)));
-  }
-
-  async #postSingle(seat: number, vote: Vote, signal: AbortSignal): Promise<VoteReceipt> {
     try {
-      return decodeVoteAnswer(await this.#peers.post(seat, PATH.vote, encodeVote(vote), signal)) ?? true;
+      return decodeVoteReceipts(await this.#peers.post(seat, PATH.votes, encodeVotes(votes), signal), votes.length);
     } catch {
-      return false;
+      return votes.map(() => false);
     }
   }
 }

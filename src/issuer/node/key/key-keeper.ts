@@ -4,7 +4,6 @@
  * that lack either stagger their attempts to lead a key generation or a handover; such an attempt is called a proposal
  * here. The keeper writes nothing to the ledger, so no rotation waits for it.
  */
-import { versionForNewKey } from "../../../base/compat/summed-keys.js";
 import { when } from "../../../base/statements/time.js";
 import { staggerPosition } from "../../../committee/core/stagger.js";
 import { Stagger } from "../../../committee/node/published.js";
@@ -149,7 +148,7 @@ export class KeyKeeper {
     }
     if (office.seat === undefined || now < since + LATE_SECONDS) return undefined;
     if (state === "generating") {
-      return `no key for P-256 issuer ${number} since ${when(since)}: ${office.sharing.t} members have to be online, with ${versionForNewKey(office.sharing.f)}`;
+      return `no key for P-256 issuer ${number} since ${when(since)}: ${office.sharing.t} members have to be online`;
     }
     if (state !== "handing-over") return undefined;
     return `no share of P-256 issuer ${number} since ${when(since)}, and so no twins from this member: check that the previous committee's members are online, since they erase their shares after seven days`;

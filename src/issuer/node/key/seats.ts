@@ -48,7 +48,7 @@ export interface Reach {
   readonly peers: Peers;
   /** Tracks the other members' term keys, and which members are excluded for faults. */
   readonly sharing: SharingPeers;
-  /** Sends steps in batches. Use it only for steps that are answered quickly: a batch waits for its slowest step. */
+  /** Lets steps share batches. Use it only for steps that are answered quickly: a batch waits for its slowest step. */
   readonly batched: Transport;
   readonly check: TermKeyCheck;
 }
@@ -138,10 +138,7 @@ export class Seats {
     const { engine, connect, account, monotonic, metrics, log } = this.#options;
     const { epoch, seat: own } = term;
     const peers = connect(term);
-    const links = Array.from(
-      { length: term.sharing.n },
-      (_, i) => new StepLink({ peers, seat: i + 1, epoch, now: monotonic }),
-    );
+    const links = Array.from({ length: term.sharing.n }, (_, i) => new StepLink({ peers, seat: i + 1, epoch }));
     const transport =
       (method: "send" | "sendBatched"): Transport =>
       (seat, request, signal) =>

@@ -2,7 +2,6 @@
  * Compares the term keys in an order with those at the seats' registered addresses (docs/protocol/issuer.md, section
  * 3). A term key's signature proves too little, since every old copy of a validator's folder has the TLS key.
  */
-import { ifSupported } from "../../../base/compat/peer.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { decodeEcdsaRequest } from "../../../base/crypto/ecdsa/messages.js";
 import { seatOf } from "../../../base/crypto/ecdsa/term-keys.js";
@@ -21,7 +20,7 @@ export class TermKeyCheck {
   readonly #fetch: (seat: number) => Promise<Uint8Array>;
   readonly #known = new Map<number, Uint8Array>();
   /** Concurrent orders share one request to a seat. */
-  readonly #pending = new Map<number, Promise<Uint8Array | undefined>>();
+  readonly #pending = new Map<number, Promise<Uint8Array>>();
 
   /** @param fetch returns the term key of the process at a seat's registered address */
   constructor(f: number, fetch: (seat: number) => Promise<Uint8Array>) {
@@ -47,8 +46,7 @@ export class TermKeyCheck {
     const left = new Set(keys);
     const ask = async (key: Uint8Array): Promise<void> => {
       const seat = seatOf(key);
-      // A version without the route cannot tell its own key from a copy's.
-      this.#known.set(seat, Uint8Array.from((await this.#ask(seat)) ?? key));
+      this.#known.set(seat, Uint8Array.from(await this.#ask(seat)));
       if (!this.#isKnown(key)) throw new Error(`seat ${seat} has another term key`);
       left.delete(key);
     };
@@ -58,9 +56,8 @@ export class TermKeyCheck {
     );
   }
 
-  #ask(seat: number): Promise<Uint8Array | undefined> {
-    const answer =
-      this.#pending.get(seat) ?? ifSupported("term-keys", this.#fetch(seat)).finally(() => this.#pending.delete(seat));
+  #ask(seat: number): Promise<Uint8Array> {
+    const answer = this.#pending.get(seat) ?? this.#fetch(seat).finally(() => this.#pending.delete(seat));
     this.#pending.set(seat, answer);
     return answer;
   }

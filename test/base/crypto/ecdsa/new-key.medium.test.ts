@@ -38,7 +38,7 @@ const valueAt = (coefficients: readonly bigint[], seat: number): bigint =>
 const sumOf = (term: Term, dealings: readonly KeyDealing[]): readonly Point[] =>
   sumOfCommitments(dealings.map(({ dealing }) => commitmentsOfDealing(term, term.n, dealing)));
 
-/** Returns a transport on which these seats vote for the plain sum of the dealings, as version 0.4.0 does. */
+/** Returns a transport on which these seats vote for the plain sum of the dealings. */
 function summing({ term, deliver }: Committee, ...seats: readonly number[]): Transport {
   const vote = async (request: Uint8Array): Promise<Uint8Array> => {
     const { dealings } = decodeEcdsaRequest(request).value as Request<"takeKey">;
@@ -119,15 +119,15 @@ describe("a new key of threshold ECDSA", () => {
     expect(deceived).to.deep.equal([]);
   });
 
-  it("is the same as for members of version 0.4.0 with up to six seats", async () => {
+  it("is the plain sum of the dealings with up to six seats", async () => {
     const committee = new Committee("p256", 6);
     expect(await committee.share(committee.peers(summing(committee, 1, 2, 3)))).to.deep.equal(committee.seats);
   });
 
-  it("needs t upgraded members from seven seats on, and says so", async () => {
+  it("is never the plain sum from seven seats on, whoever votes for that", async () => {
     const committee = new Committee("p256", 7);
     const sharing = committee.share(committee.peers(summing(committee, 5, 6, 7)));
-    await expectRefusal(sharing, "ecdsa-too-few", "version 0.5.0 or later");
+    await expectRefusal(sharing, "ecdsa-too-few", "its vote is not for this key");
     expect(await committee.share(committee.peers(summing(committee, 6, 7)))).to.deep.equal([1, 2, 3, 4, 5]);
     await expectSigns(committee, committee.peers());
   });

@@ -113,11 +113,11 @@ describe("the signing of snapshots", () => {
     expect(member(1).header().block).to.equal(256);
   });
 
-  it("gives up on a snapshot after nine attempts if too many members run an older version", async () => {
-    const older = (): never => {
+  it("gives up on a snapshot after nine attempts if too many members refuse to vote", async () => {
+    const refuse = (): never => {
       throw new SwarmkeepError("no such path", { kind: "usage", code: "not-found", advice: "" });
     };
-    instead.set(3, older).set(4, older);
+    instead.set(3, refuse).set(4, refuse);
     await sign(256);
     await member(1).advance();
     expect(requests).to.equal(27);

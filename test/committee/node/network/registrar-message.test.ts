@@ -2,7 +2,7 @@
 import { expect } from "chai";
 import { N, Wallet, concat, getBytes, id, toBeHex } from "ethers";
 
-import { canonicalSignature } from "../../../../src/committee/node/compat/stored-signature.js";
+import { canonicalSignature } from "../../../../src/committee/node/network/stored-signature.js";
 import type { Projection } from "../../../../src/ledger/projection.js";
 import { recover, signerCheck } from "../../../../src/committee/node/network/registrar-message.js";
 

@@ -171,18 +171,13 @@ describe("the helpers of a share repair", () => {
     expect(await ask()).to.equal("done");
   });
 
-  it("serve a member of version 0.5.0 only while it reports no share in their epoch", async () => {
+  it("give no share if the registered address answers 404, whatever its status reports", async () => {
     const { ask, serve, stopOriginal } = await mesh();
     await stopOriginal();
     const times = { time: 1, finalisedBlock: 1, blockTime: 1, certificatePeriodSeconds: 1, headNumber: 1 };
-    let state = { epoch: 2, seat: LATE };
-    const handle = () => ({ body: encodeStatus({ ...times, generation: 1, ...state }) });
-    await serve(LATE, [{ method: "GET", path: PATH.status, handle }]);
+    const withoutShare = encodeStatus({ ...times, generation: 1, epoch: 2, seat: 0 });
+    await serve(LATE, [{ method: "GET", path: PATH.status, handle: () => ({ body: withoutShare }) }]);
     expect(await ask()).to.equal("repair-unconfirmed");
-    state = { epoch: 1, seat: 0 };
-    expect(await ask(), "just after a handover").to.equal("repair-unconfirmed");
-    state = { epoch: 2, seat: 0 };
-    expect(await ask()).to.equal("done");
   });
 
   it("release an acknowledged share only after an approval if tightened, and not to a copy", async () => {

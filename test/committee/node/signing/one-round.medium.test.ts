@@ -103,16 +103,6 @@ describe("a busy member's signatures", () => {
     expect(claims).to.deep.equal([]);
   });
 
-  it("leaves a member of an older version out of one-round signing for a minute", async () => {
-    member(2).lacks = PATH.frostBatch;
-    await becomeBusy();
-    for (let i = 0; i < 14; i++, now += 4_000) await sign();
-    expect([...new Set(calls)].sort()).to.deep.equal([3, 4].map((seat) => `${seat} ${PATH.frostBatch}`));
-    member(2).lacks = undefined;
-    for (let i = 0; i < 6; i++, now += 4_000) await sign();
-    expect(claims.some((one) => one.startsWith("2 "))).to.equal(true);
-  });
-
   const word = new Uint8Array(32).fill(7);
   const faults: Record<string, () => void> = {
     "sends an invalid share": () => lie(2, (answer) => ({ ...answer, outcomes: answer.outcomes.map(() => word) })),

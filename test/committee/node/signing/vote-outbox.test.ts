@@ -1,6 +1,7 @@
 /** Votes from the outbox of one member to the routes of another. */
 import { expect } from "chai";
 
+import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import type { Exchange } from "../../../../src/base/net/server.js";
 import { PATH } from "../../../../src/committee/core/api.js";
 import {
@@ -18,7 +19,7 @@ import { codeOf } from "../../../errors.js";
 const SIGNATURE = new Uint8Array(96).fill(7);
 const MEMBER: Caller = { kind: "validator", account: "0xa", tlsKey: new Uint8Array(91), by: "certificate" };
 const { signal } = new AbortController();
-const refusal = (code: string) => new SwarmkeepError(code, { kind: "refused", code, advice: "None." });
+const refusal = (code: string) => new SwarmkeepError(code, { kind: "refused", code, advice: "Send the vote again later." });
 
 const vote = (kind: Vote["kind"], number = 9): Vote => ({
   kind,
@@ -64,10 +65,21 @@ describe("votes between members", () => {
     expect(requests).to.deep.equal(["2 /v1/votes", "3 /v1/votes"]);
   });
 
-  it("falls back to single votes for a member of an older version after one attempt", async () => {
+  it("counts no vote as delivered to a member that answers 404, and tries no other route", async () => {
     const { send, requests } = member([PATH.vote]);
-    for (let i = 0; i < 2; i++) expect(await send(OF_A_TICK)).to.deep.equal([SIGNATURE, false, true]);
-    expect(requests).to.deep.equal(["2 /v1/votes", ...Array<string>(6).fill("2 /v1/vote")]);
+    expect(await send(OF_A_TICK)).to.deep.equal([false, false, false]);
+    expect(requests).to.deep.equal(["2 /v1/votes"]);
+  });
+
+  it("takes a single vote as a member of Swarmkeep 0.7.0 sends it", async () => {
+    const { handle } = member();
+    const single = (kind: Vote["kind"]): Promise<Uint8Array> => {
+      const { number, seat, partial, evidence } = vote(kind);
+      return handle(PATH.vote, encodeCbor([kind, number, seat, partial, evidence]));
+    };
+    expect(await single(VOTE_KIND.head)).to.deep.equal(encodeCbor(SIGNATURE));
+    expect(await single(VOTE_KIND.beacon)).to.deep.equal(encodeCbor(null));
+    expect(await codeOf(single(VOTE_KIND.checkpoint))).to.equal("statement-unknown");
   });
 
   it("splits a batch of votes that is too large or has different abort signals", async () => {
@@ -76,7 +88,7 @@ describe("votes between members", () => {
     const apart = outbox.send(2, vote(VOTE_KIND.activation), new AbortController().signal);
     expect(await send(seven)).to.deep.equal(Array<boolean>(7).fill(true));
     expect(await apart, "no activation is running").to.equal(false);
-    expect(requests).to.deep.equal(["2 /v1/vote", "2 /v1/votes", "2 /v1/vote"]);
+    expect(requests).to.deep.equal(Array<string>(3).fill("2 /v1/votes"));
   });
 
   it("treats votes as undelivered if the member fails or returns too few receipts", async () => {

@@ -2,7 +2,6 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { expect } from "chai";
 
 import { encodeEcdsaRequest } from "../../../../src/base/crypto/ecdsa/messages.js";
-import { ANSWER_TIMEOUT_MS } from "../../../../src/base/crypto/ecdsa/types.js";
 import { decodeError } from "../../../../src/base/net/error-body.js";
 import { refused } from "../../../../src/base/statements/errors.js";
 import { ISSUER_KEY_PATH } from "../../../../src/issuer/core/key-messages.js";
@@ -15,12 +14,10 @@ import {
 } from "../../../../src/issuer/core/step-batch.js";
 import { StepLink } from "../../../../src/issuer/node/key/step-link.js";
 import { ISSUER_KIND, type IssuerKind } from "../../../../src/issuer/node/signing.js";
-import { closeAll, serve } from "../../../base/net/server-fixture.js";
 import { codeOf } from "../../../errors.js";
-import { type KeyMesh, type Link, type Message, keyMeshes } from "./key-mesh.js";
+import { type KeyMesh, type Link, type Message, keyMeshes, noRoute } from "./key-mesh.js";
 
 const BATCH_PATH = `${ISSUER_KEY_PATH.batch}/1`;
-const notFound = (): Promise<never> => Promise.reject(refused("not-found", "no such route", "Check the path."));
 const signAll = (mesh: KeyMesh): Promise<number>[] => [0, 1, 2, 3].map((i) => mesh.at(1).sign(1, Uint8Array.of(i)));
 
 async function codesOf(mesh: KeyMesh, steps: readonly Uint8Array[]): Promise<string[]> {
@@ -30,7 +27,6 @@ async function codesOf(mesh: KeyMesh, steps: readonly Uint8Array[]): Promise<str
 
 describe("batches of the P-256 issuer's signing steps", () => {
   const start = keyMeshes();
-  afterEach(closeAll);
 
   /** Starts a mesh in which member 1 has signed once, and records all later requests. */
   async function watched(link: Link = (_, deliver) => deliver()) {
@@ -59,7 +55,7 @@ describe("batches of the P-256 issuer's signing steps", () => {
     expect(await codesOf(mesh, secondRound)).to.deep.equal(secondRound.map(() => "ecdsa-nonce-gone"));
   });
 
-  it("never contain the steps for a CRL", async () => {
+  it("never join the steps for a CRL with others", async () => {
     const { mesh, kindsTo } = await watched();
     await signSame(mesh, ISSUER_KIND.crl);
     expect([...new Set(kindsTo(2))]).to.deep.equal(["dealNonce", "sign"]);
@@ -79,53 +75,22 @@ describe("batches of the P-256 issuer's signing steps", () => {
     expect(await mesh.at(1).metric('swarmkeep_issuer_faults_total{kind="proven"}')).to.equal(0);
   });
 
-  it("are replaced by single steps for a member of version 0.3.0, and offered again after a minute", async () => {
-    const { mesh, kindsTo } = await watched(({ to }, deliver) => (to === 2 ? notFound() : deliver()));
-    await mesh.at(4).kill();
-    for (const [milliseconds, offers] of [
-      [0, 1],
-      [59_000, 1],
-      [1_000, 2],
-    ] as const) {
-      await mesh.clock.advance(milliseconds);
-      await Promise.all(signAll(mesh));
-      expect(kindsTo(2).filter((kind) => kind === "batch")).to.have.length(offers);
-    }
+  it("continue without a member that answers 404, which gets no step by another route", async () => {
+    const { mesh, kindsTo } = await watched(({ to }, deliver) => (to === 2 ? noRoute() : deliver()));
+    await Promise.all(signAll(mesh));
+    expect(kindsTo(2)).to.deep.equal(["batch"]);
+    expect(kindsTo(4)).to.include("batch");
   });
 
-  it("fall back to single steps at a real server without the route, also if they exceed its body limit", async () => {
-    const server = await serve({
-      routes: [{ method: "POST", path: `${ISSUER_KEY_PATH.step}/:epoch`, handle: ({ body }) => ({ body }) }],
-    });
-    const client = server.client();
-    const post = async (_: number, path: string, body: Uint8Array) =>
-      (await client.request({ method: "POST", path, body })).body;
-    for (const length of [100, 2_500]) {
-      const link = new StepLink({ peers: { post }, seat: 2, epoch: 1, now: () => 0 });
-      const steps = Array.from({ length: MAXIMUM_STEPS }, (_, i) => new Uint8Array(length).fill(i));
-      const answers = await Promise.all(steps.map((step) => link.sendBatched(step)));
-      expect(answers.map(bytesToHex)).to.deep.equal(steps.map(bytesToHex));
-    }
-  });
-
-  it("give a member no more time if it reports late that it lacks the route", async () => {
-    let now = 0;
-    const timeouts: unknown[] = [];
-    const link = new StepLink({
-      seat: 2,
-      epoch: 1,
-      now: () => now,
-      peers: {
-        async post(_seat, path, body, _signal, limits) {
-          now = 4_000;
-          if (path === BATCH_PATH) return notFound();
-          timeouts.push(limits?.timeoutMilliseconds);
-          return body;
-        },
-      },
-    });
-    await Promise.all([1, 2].map((i) => link.sendBatched(Uint8Array.of(i))));
-    expect(timeouts).to.deep.equal([ANSWER_TIMEOUT_MS - now, ANSWER_TIMEOUT_MS - now]);
+  it("also carry a step that is alone", async () => {
+    const paths: string[] = [];
+    const post = async (_: number, path: string, body: Uint8Array): Promise<Uint8Array> => {
+      paths.push(path);
+      return encodeStepResults(decodeSteps(body).map((step) => ({ status: 200, body: step })));
+    };
+    const [link, step] = [new StepLink({ peers: { post }, seat: 2, epoch: 1 }), Uint8Array.of(7)];
+    expect([await link.send(step), await link.sendBatched(step)]).to.deep.equal([step, step]);
+    expect(paths).to.deep.equal([BATCH_PATH, BATCH_PATH]);
   });
 
   for (const fault of ["omits", "swaps"]) {

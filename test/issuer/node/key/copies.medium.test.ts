@@ -80,19 +80,25 @@ describe("holders of the P-256 issuer's key", () => {
     expect(await codeOf(ask(mesh, 4, "takeKey", { order, dealings }))).to.equal("issuer-term-key");
   });
 
-  for (const [what, ids, answer] of [
-    ["one member never confirms its term key", [2], () => new Promise<never>(() => undefined)],
-    ["members lack the route for term keys", [1, 2, 3, 4], noRoute],
-  ] as const) {
-    it(`hand over and sign if ${what}`, async () => {
-      const mesh = await open();
-      mesh.link = ({ kind, to }, deliver) =>
-        kind === "getTermKey" && ids.some((id) => id === to) ? answer() : deliver();
-      mesh.rotate([1, 2, 3, 4]);
-      await mesh.untilHeld();
-      await mesh.at(1).sign();
-    });
-  }
+  it("take a 404 for no confirmation of a term key", async () => {
+    const mesh = await open(KeyMesh.certified(5));
+    mesh.rotate([1, 2, 3, 5]);
+    const order = await sent(mesh, "dealKey", () => mesh.untilHeld());
+    mesh.link = ({ kind }, deliver) => (kind === "getTermKey" ? noRoute() : deliver());
+    for (const seats of [[1], [2, 4]]) {
+      const receivers = await copied(mesh, order.receivers, seats);
+      expect(await codeOf(ask(mesh, 3, "dealKey", { ...order, receivers }))).to.equal("issuer-term-key");
+    }
+  });
+
+  it("hand over and sign if one member never confirms its term key", async () => {
+    const mesh = await open();
+    mesh.link = ({ kind, to }, deliver) =>
+      kind === "getTermKey" && to === 2 ? new Promise<never>(() => undefined) : deliver();
+    mesh.rotate([1, 2, 3, 4]);
+    await mesh.untilHeld();
+    await mesh.at(1).sign();
+  });
 
   it("sign at once after more than f members have restarted, while another is down", async () => {
     const mesh = await open();

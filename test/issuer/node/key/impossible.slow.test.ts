@@ -8,6 +8,7 @@ import {
   type Request,
   type Step,
   decodeEcdsaRequest,
+  encodeEcdsaAnswer,
   encodeEcdsaRequest,
 } from "../../../../src/base/crypto/ecdsa/messages.js";
 import { untilAborted } from "../../../../src/base/runtime/clock.js";
@@ -24,7 +25,7 @@ import { SIGNING_QUOTA } from "../../../../src/issuer/node/key/policy.js";
 import { KEEP_SECONDS } from "../../../../src/issuer/node/key/terms.js";
 import { MAXIMUM_PROPOSALS } from "../../../../src/committee/core/proposal-limit.js";
 import { codeOf } from "../../../errors.js";
-import { DAY, KeyMesh, type Message, accountOf, keyMeshes, lost, newest, noRoute, shareFiles } from "./key-mesh.js";
+import { DAY, KeyMesh, type Message, accountOf, keyMeshes, lost, newest, shareFiles } from "./key-mesh.js";
 import { expectNoSecretInFolder, expectOverwritten } from "../../../secrets.js";
 
 /** Records the requests between members from now on. */
@@ -226,7 +227,8 @@ describe("the P-256 issuer's key: what must be impossible", function () {
       expect(await refusal(mesh, asMember, 1, "dealKey", request)).to.equal("malformed");
       mesh.rotate([4, 1, 2, 3]);
       // Otherwise the receivers' new term keys would already contradict the order.
-      mesh.link = noRoute;
+      mesh.link = async ({ to }) =>
+        encodeEcdsaAnswer("termKey", request.receivers[mesh.office.indexOf(mesh.at(to))] as Uint8Array);
       expect(await refusal(mesh, asMember, 1, "dealKey", request)).to.equal("issuer-order");
       const subject = encodeSharingSubject({ number: 1, epoch: 3, previous });
       expect(await refusal(mesh, asMember, 1, "dealKey", { ...request, subject })).to.equal("malformed");

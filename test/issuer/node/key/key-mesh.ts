@@ -14,7 +14,7 @@ import { g1 } from "../../../../src/base/crypto/group.js";
 import { toHex0x } from "../../../../src/base/encoding/hex.js";
 import { subjectPublicKeyInfo } from "../../../../src/base/encoding/public-key-info.js";
 import { Projection } from "../../../../src/ledger/projection.js";
-import { encodeError, statusOf } from "../../../../src/base/net/error-body.js";
+import { decodeError, encodeError, statusOf } from "../../../../src/base/net/error-body.js";
 import { typed } from "../../../../src/base/net/server-errors.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../../../../src/base/net/tls-identity.js";
 import { blstBls as bls } from "../../../../src/base/runtime/blst.js";
@@ -22,13 +22,19 @@ import { FakeClock, seconds } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { type Metrics, createMetrics } from "../../../../src/base/runtime/metrics.js";
 import { LIGHT_KDF, type Sealer, openSealer } from "../../../../src/base/runtime/sealed-file.js";
-import { refused } from "../../../../src/base/statements/errors.js";
+import { SwarmkeepError, refused } from "../../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import type { CertifiedIssuer, IssuerChain } from "../../../../src/issuer/core/chain.js";
 import { ISSUER_LIFETIME } from "../../../../src/issuer/core/issuer-certificate.js";
 import { ISSUER_KEY_PATH } from "../../../../src/issuer/core/key-messages.js";
 import { type SignedIssuerRecord, decodeIssuerRecords, publicKeyOfRecord } from "../../../../src/issuer/core/record.js";
-import { decodeSteps, encodeStepResults } from "../../../../src/issuer/core/step-batch.js";
+import {
+  type StepResult,
+  decodeStepResults,
+  decodeSteps,
+  encodeStepResults,
+  encodeSteps,
+} from "../../../../src/issuer/core/step-batch.js";
 import { type IssuerKeys, openIssuerKeys } from "../../../../src/issuer/node/key/issuer-keys.js";
 import { type HeldShare, KeyFiles } from "../../../../src/issuer/node/key/key-files.js";
 import { keyRoutes } from "../../../../src/issuer/node/key/routes.js";
@@ -51,7 +57,7 @@ export interface Message {
 export type Link = (message: Message, deliver: (body?: Uint8Array) => Promise<Uint8Array>) => Promise<Uint8Array>;
 
 export const lost = (): Promise<never> => Promise.reject(new Error("the message is lost"));
-export const noRoute = (): Promise<never> => Promise.reject(refused("not-found", "no such route", "Upgrade."));
+export const noRoute = (): Promise<never> => Promise.reject(refused("not-found", "no such route", "Check the path."));
 export const accountOf = (id: number): string => `0x${id.toString(16).padStart(40, "a")}`;
 const scalar = (): bigint => bytesToNumberBE(randomBytes(48)) % g1.order;
 
@@ -232,7 +238,7 @@ export class KeyMesh {
   readonly ceremonies: Ceremony[] = [];
   chain: Chain = { lastNumber: 1, wanted: 1, issuers: [] };
   link: Link = (_, deliver) => deliver();
-  /** Carries batches to the real route. Without it, each step of a batch passes through `link` separately. */
+  /** Carries batches of several steps. Without it, each step of a batch passes through `link` separately. */
   batchLink: Link | undefined;
   epoch = 0;
   /** Milliseconds that have passed only on the wall clock. */
@@ -374,25 +380,39 @@ export class KeyMesh {
   send(from: number, to: number, path: string, body?: Uint8Array, signal?: AbortSignal): Promise<Uint8Array> {
     if (body !== undefined && path.startsWith(ISSUER_KEY_PATH.batch))
       return this.#sendBatch({ from, to, kind: "batch", body, signal }, path);
-    const isStep = path.startsWith(ISSUER_KEY_PATH.step);
     const read = path.startsWith(ISSUER_KEY_PATH.termKey) ? "getTermKey" : "getRecords";
-    const kind = body === undefined ? read : isStep ? decodeEcdsaRequest(body).kind : "postRecord";
+    const kind = body === undefined ? read : "postRecord";
     return this.link({ from, to, kind, body: body ?? new Uint8Array(), signal }, (sent = body) =>
       this.deliver(from, to, path, body && sent),
     );
   }
 
   async #sendBatch(message: Message, path: string): Promise<Uint8Array> {
-    const { from, to, body, signal } = message;
-    if (this.batchLink !== undefined)
+    const { from, to, body } = message;
+    const steps = decodeSteps(body);
+    if (steps.length > 1 && this.batchLink !== undefined)
       return this.batchLink(message, (sent = body) => this.deliver(from, to, path, sent));
-    const results = decodeSteps(body).map((step) =>
-      this.send(from, to, path.replace(ISSUER_KEY_PATH.batch, ISSUER_KEY_PATH.step), step, signal).then(
-        (answer) => ({ status: 200, body: answer }),
-        (error: unknown) => ({ status: statusOf(typed(error)), body: encodeError(typed(error)) }),
-      ),
-    );
+    const results = steps.map(async (step): Promise<StepResult> => {
+      const own = { ...message, kind: decodeEcdsaRequest(step).kind, body: step };
+      try {
+        return { status: 200, body: await this.link(own, (sent = step) => this.#deliverStep(own, path, sent)) };
+      } catch (error) {
+        // A lost request fails as a whole, which only a batch of one step can show.
+        if (steps.length === 1 && !(error instanceof SwarmkeepError)) throw error;
+        return { status: statusOf(typed(error)), body: encodeError(typed(error)) };
+      }
+    });
     return encodeStepResults(await Promise.all(results));
+  }
+
+  /** Delivers a step in a batch of its own, and returns its answer or throws its refusal. */
+  async #deliverStep({ from, to }: Message, path: string, step: Uint8Array): Promise<Uint8Array> {
+    const { status, body } = decodeStepResults(
+      await this.deliver(from, to, path, encodeSteps([step])),
+      1,
+    )[0] as StepResult;
+    if (status !== 200) throw decodeError(status, undefined, body);
+    return body;
   }
 
   async deliver(from: number, to: number, path: string, body?: Uint8Array): Promise<Uint8Array> {

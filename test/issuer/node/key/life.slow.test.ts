@@ -216,7 +216,7 @@ describe("the life of a key of the P-256 issuer", () => {
     }
   });
 
-  it("generates and hands over the issuer key without a member that runs an older version", async () => {
+  it("generates and hands over the issuer key without a member that never answers", async () => {
     const mesh = await open(KeyMesh.start(5));
     await mesh.at(2).kill();
     mesh.link = ({ to }, deliver) => (to === 2 ? lost() : deliver());

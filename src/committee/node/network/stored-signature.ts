@@ -1,4 +1,4 @@
-/** Reads registrars' signatures that older validators have stored. */
+/** Reads registrars' signatures in a validator's stored records. */
 import { Signature } from "ethers";
 
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
