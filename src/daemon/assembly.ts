@@ -176,7 +176,6 @@ async function openCore(
     connect: (accounts, seat) => registeredPeers(projection, accounts, seat, channel),
     timeOf: (block) => blockTime(projection, source, block),
     account,
-    meshId: mesh.meshId,
     path: folder.file("inherited"),
     certificateMilliseconds: () => queue.recentDuration,
     clock,

@@ -21,7 +21,7 @@ import { TAG } from "../../base/statements/tags.js";
 
 /**
  * The credential's format, which the registrar signs in the entry's device class field. For `derived`
- * (`compat/derived-credential.ts`), the MAC key is computed from the credential. For `bound`, the code hash field
+ * (`derived-credential.ts`), the MAC key is computed from the credential. For `bound`, the code hash field
  * contains the secret's public key.
  */
 export const CREDENTIAL_FORM = { derived: 0, bound: 1 } as const;

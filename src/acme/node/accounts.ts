@@ -6,7 +6,6 @@ import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type AcmeAccount, decodeAcmeAccount, encodeAcmeAccount } from "../core/acme.js";
 import { RECORD_LIMITS } from "../core/records.js";
 import type { Bindings } from "./bindings.js";
-import { accountsUnsupported } from "./compat/no-records.js";
 import { contactsOf } from "./contacts.js";
 import { type Grant, credentialIn, grantOf } from "./grants.js";
 import { type Jws, accountIn, badRequest, expectSignedBy, parseJws, payloadOf, unknownAccount } from "./jws.js";
@@ -189,7 +188,7 @@ export class Accounts {
     if (isOrphaned(history, checks)) return true;
     const shared = await sharing.lookUp(accounts, digestOf(history.key), "account");
     if (shared?.isComplete !== true) throw tooFew(undefined);
-    return !shared.isAccepted(({ id }) => id === history.id);
+    return !shared.isHeld(({ id }) => id === history.id);
   }
 
   /** Returns the verified binding of a request to newAccount; undefined if it is missing, invalid or not wanted. */
@@ -209,9 +208,9 @@ export class Accounts {
     const { id, digest, key, grant } = history;
     if (this.#acknowledged.has(digest)) return true;
     const shared = await this.#share(history);
-    const isAccepted = shared.isAccepted((one) => one.id === id && one.key === key && one.grant.name === grant.name);
-    if (isAccepted) this.#acknowledged.set(digest, true);
-    return isAccepted;
+    const isHeld = shared.isHeld((one) => one.id === id && one.key === key && one.grant.name === grant.name);
+    if (isHeld) this.#acknowledged.set(digest, true);
+    return isHeld;
   }
 
   /** Whether an account already has these contacts. An update that reached fewer than t members is disregarded. */
@@ -245,7 +244,7 @@ export class Accounts {
   /**
    * Applies a request that changes the key, the status, the contacts or the credential. Resolves once t members have it
    * on disk.
-   * @throws the errors of `readChange`, `expectInUse` and `AccountStore.add`; `bad-nonce`, `accounts-unsupported`,
+   * @throws the errors of `readChange`, `expectInUse` and `AccountStore.add`; `bad-nonce`,
    *   `too-few-validators`
    */
   async change(
@@ -260,7 +259,7 @@ export class Accounts {
     expectToken(this.#changing.take(current().id), "to change this account");
     // A change spreads once any member stores it, so first check that enough members are available to complete it.
     const earlier = await this.#share(current());
-    if (!earlier.canStore) throw earlier.isComplete ? accountsUnsupported() : tooFew(undefined);
+    if (!earlier.isComplete) throw tooFew(undefined);
     const { checks } = this.#records;
     expectInUse(key, checks);
     const before = current();

@@ -7,7 +7,7 @@ import type { Bls } from "../../base/crypto/bls.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { assembleSignature, verifyPartial } from "../../base/crypto/threshold-bls.js";
 import type { AcmeAccount } from "../core/acme.js";
-import { isDerivedBinding } from "../core/compat/derived-credential.js";
+import { isDerivedBinding } from "../core/derived-credential.js";
 import {
   bind,
   capsuleIdentity,

@@ -11,7 +11,6 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { HttpError } from "../../base/net/error-body.js";
-import { hasLink, markAsLinked } from "./compat/unmarked-nonces.js";
 
 /** Maximum number of unused nonces. The oldest is evicted first, and its client then retries with a new nonce. */
 const MAXIMUM_NONCES = 65_536;
@@ -23,19 +22,22 @@ const MAXIMUM_WAITING = 32;
 
 /** u64 microseconds since 1970 | mark 2 | link 6 | 8 random bytes. */
 const NONCE = { link: 10, random: 16, bytes: 24 } as const;
+/** Marks a nonce that has a link. Stored requests from before 0.4.0 have nonces with only random bytes after the time. */
+const MARK = { offset: 8, value: 0x4c31 } as const;
 
 /** The fields of a nonce that order a request among its account's requests. */
 export interface Stamp {
   /** Microseconds since 1970; 0 for a nonce of another form. */
   readonly time: number;
-  /** `linkTo` of the request that this one may replace; undefined for a nonce issued by an older version. */
+  /** `linkTo` of the request that this one may replace; undefined for a nonce without the mark. */
   readonly link: string | undefined;
 }
 
 export function stampOf(nonce: unknown): Stamp {
   const bytes = Buffer.from(typeof nonce === "string" ? nonce : "", "base64url");
   if (bytes.length !== NONCE.bytes) return { time: 0, link: undefined };
-  const link = hasLink(bytes) ? bytesToHex(bytes.subarray(NONCE.link, NONCE.random)) : undefined;
+  const hasLink = bytes.readUInt16BE(MARK.offset) === MARK.value;
+  const link = hasLink ? bytesToHex(bytes.subarray(NONCE.link, NONCE.random)) : undefined;
   return { time: Number(bytes.readBigUInt64BE()), link };
 }
 
@@ -75,7 +77,7 @@ export class Nonces {
     this.#time = Math.max(this.#time + 1, Math.floor(this.#nowSeconds() * 1e6));
     const bytes = randomBytes(NONCE.bytes);
     bytes.writeBigUInt64BE(BigInt(this.#time));
-    markAsLinked(bytes);
+    bytes.writeUInt16BE(MARK.value, MARK.offset);
     bytes.set(hexToBytes(link), NONCE.link);
     const nonce = bytes.toString("base64url");
     this.#open.set(nonce, true);

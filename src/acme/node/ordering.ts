@@ -1,5 +1,4 @@
 /** Coordinates the committee's challenge validation and certificate signing for this validator's ACME clients. */
-import type { ReportedCapability } from "../../base/compat/capabilities.js";
 import { subjectPublicKeyInfo } from "../../base/encoding/public-key-info.js";
 import { HttpError } from "../../base/net/error-body.js";
 import { overloaded, typed } from "../../base/net/server-errors.js";
@@ -11,8 +10,7 @@ import type { Clock } from "../../base/runtime/clock.js";
 import { FairQueue, WorkQueue } from "../../base/runtime/work-queue.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { InOfficeParts } from "../../committee/node/published.js";
-import { areAble, capabilitiesFor, capabilitiesForNames, expectAble } from "../../ca/node/compat/abilities.js";
-import { collectCertificate, isRefusal, withQuotaRetry } from "../../ca/node/issuing/collecting.js";
+import { collectCertificate, withQuotaRetry } from "../../ca/node/issuing/collecting.js";
 import { type IssuingOptions, issuanceLedger } from "../../ca/node/issuing/issuing.js";
 import { namesInRequest } from "./identifiers.js";
 import { type Authorization, type Order, expectReady } from "./orders.js";
@@ -132,10 +130,6 @@ export class Ordering {
           return;
         }
         missing = round.missing;
-        // Members on an older version reject own names with misleading advice, so report their version instead.
-        if (isRefusal(missing, "name-not-allowed")) {
-          await expectAble(this.#options.office().signing, capabilitiesForNames([name]), signal);
-        }
         if (round.isBusy && busy < BUSY_ATTEMPTS) busy++;
         else if (++failed === ATTEMPTS.number) break;
       }
@@ -207,14 +201,12 @@ export class Ordering {
       order.certificate = existing;
       return;
     }
-    const needs = [...capabilitiesFor(csr), ...capabilitiesForNames(names)];
-    if (order.notAfter !== undefined) needs.push("not-after");
     const [{ queue }, { index }] = [this.#options, subscriber];
     let isAwaited = !this.#signatures.isBusy;
     order.isWorking = true;
     const work = this.#signatures
       .run(queue.laneOf(index), async () => {
-        const sign = (): Promise<Uint8Array> => this.#sign(order, subscriber, request, needs, issuerEnd, signal);
+        const sign = (): Promise<Uint8Array> => this.#sign(order, subscriber, request, issuerEnd, signal);
         order.certificate = await queue.run({ index, signal, stays: true }, sign);
         onIssued(order.certificate);
       })
@@ -236,15 +228,13 @@ export class Ordering {
     { account, notBefore: start, notAfter }: Order,
     subscriber: Subscriber,
     request: Uint8Array,
-    needs: readonly ReportedCapability[],
     issuerEnd: number | undefined,
     stop: AbortSignal,
   ): Promise<Uint8Array> {
     const { office, clock, collect = collectCertificate } = this.#options;
     const { period, k, notBefore, ends } = this.#nextSlot(subscriber.index);
     const latest = (): number => notBefore + CLOCK_SKEW_SECONDS + this.#policyOf(subscriber).maximumLifetime;
-    const isShort =
-      issuerEnd !== undefined && issuerEnd < latest() && (await areAble(office().signing, "not-after", stop));
+    const isShort = issuerEnd !== undefined && issuerEnd < latest();
     const expires = notAfter === undefined ? (isShort ? issuerEnd : undefined) : notAfter + 1;
     const slot = { period, k, notBefore: startOf(start) ?? notBefore };
     const encode = (chosen: CertificateSlot): Uint8Array => encodeAcmeOrder({ ...chosen, account, request, expires });
@@ -253,7 +243,7 @@ export class Ordering {
       stop.throwIfAborted();
       const signal = AbortSignal.timeout(SIGNING.milliseconds);
       try {
-        return await collect(office().signing, { kind: FROST_KIND.acme, slot, encode, needs }, signal);
+        return await collect(office().signing, { kind: FROST_KIND.acme, slot, encode }, signal);
       } catch (raised) {
         const error = raised === signal.reason ? tooFew(raised) : raised;
         if (!isTransient(error) || clock.now() - begun > SIGNING.repeatedFor)

@@ -25,7 +25,6 @@ import {
   encodeRevokedCertificates,
   revocationToSign,
 } from "../../ca/core/revoked-certificates.js";
-import { expectAllAble } from "../../ca/node/compat/abilities.js";
 import { reliableError } from "../../ca/node/issuing/collecting.js";
 import { shareOf } from "../../ca/node/revocation/revoked-room.js";
 import { type RevokedStore, serialName } from "../../ca/node/revocation/revoked-store.js";
@@ -59,7 +58,7 @@ function judge(options: ServerRevokingOptions, request: Uint8Array): ServerRevoc
 /**
  * Resolves when t members have the record on disk, or the transaction for a compromised key is in a block.
  * @param request the client's signed request, as sent
- * @throws HttpError `already-revoked`, `too-many-revocations`, `members-outdated`, `too-few-validators`; the errors of
+ * @throws HttpError `already-revoked`, `too-many-revocations`, `too-few-validators`; the errors of
  * `expectServerRevocation` and `submitRevocation`; CryptoError without t parts
  */
 export async function revokeServer(
@@ -82,7 +81,6 @@ export async function revokeServer(
   if (asked.endsDevice) return revokeDevice(options, office, asked, request, signal);
 
   const { signing } = office;
-  await expectAllAble(signing, ["single-revocation"], signal);
   const time = nowSeconds();
   const order = {
     kind: FROST_KIND.revocation,

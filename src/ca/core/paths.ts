@@ -1,5 +1,4 @@
 /** Paths of the CA's routes (docs/protocol/http.md, section 1). */
-import { CAPABILITY_PATH } from "../../base/compat/capabilities.js";
 import { announcing } from "../../base/compat/peer.js";
 
 export const CA_PATH = {
@@ -42,12 +41,9 @@ export const CA_PATH = {
   /** The record of certificates (src/ca/record/pages.ts). Registrars read `issued`; members copy from `records`. */
   issued: "/v1/issued",
   records: "/v1/records",
-  /**
-   * Members ask each other for supported features (`abilities`), for used serials (`counters`, `issued-serials.ts`),
-   * and whether they have signed a given certificate (`signed`).
-   */
-  abilities: CAPABILITY_PATH.list,
-  counters: "/v1/counters",
+  /** Asked only by validators and registrars of 0.7.0. */
+  abilities: "/v1/abilities",
+  /** Members ask each other whether they have signed a given certificate. */
   signed: "/v1/signed",
   /** A member's part of a fleet's tightening, and the signed records (`tightening.ts`). */
   tighten: "/v1/tighten",

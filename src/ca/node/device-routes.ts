@@ -18,7 +18,7 @@ import { type RevokingOptions, coSignRevocation, submitRevocation } from "./revo
 import { bundleRoute, committeeListRoute, revocationRoutes } from "./public-routes.js";
 import { HealthStatements } from "./issuing/transparency.js";
 import type { Stores } from "./stores.js";
-import { abilitiesRoute } from "./compat/abilities.js";
+import { abilitiesRoute } from "./abilities.js";
 import { knownAuthority } from "./issuing/authority.js";
 import { decodeRequest } from "../core/request.js";
 import { isRefusal } from "./issuing/collecting.js";

@@ -182,14 +182,6 @@ export function caTerm(
       },
       {
         method: "POST",
-        path: CA_PATH.counters,
-        handle: ({ body }, caller) => {
-          const { account } = expectValidator(caller);
-          return { body: inheritance.answer(body, account) };
-        },
-      },
-      {
-        method: "POST",
         path: CA_PATH.records,
         handle: async ({ body }, caller) => {
           const { account } = expectValidator(caller);

@@ -42,7 +42,7 @@ export const RECORD_KEPT = {
 /**
  * Enrolment protocols; the position is the encoded number. Signers record `own` (the agent's protocol), `est` or
  * `acme`. A `coap` or `twin` entry is a mark: it annotates the certificate with the same fields, at the members
- * involved. `unknown` is used for serials without details (`ca/node/compat/bare-serials.ts`).
+ * involved. `unknown` is used for serials without details (`ca/node/record/bare-serials.ts`).
  */
 export const WAYS = ["unknown", "own", "est", "acme", "coap", "twin"] as const;
 export type Way = (typeof WAYS)[number];

@@ -74,7 +74,7 @@ function showsAgent(entries: readonly Entry[], shown: Entry): boolean {
 
 /**
  * Resolves once the records of more than f other members show an EST client, as those of a certificate's honest signers
- * do. A missing entry proves nothing: it may be lost, or be with an older member that does not refuse.
+ * do. A missing entry proves nothing: it may be lost.
  */
 async function expectConfirmed({ signingStatus, office }: AgentKeyOptions, index: number, asEst: Entry): Promise<void> {
   const { committee, peers } = office().signing;

@@ -27,7 +27,7 @@ import type { RecordDatabase } from "../../ca/node/replication/record-database.j
 import { outdated } from "../../ca/node/replication/replicated-store.js";
 import { type TableKind, TableStore } from "../../ca/node/replication/table-store.js";
 import { CodeIndex, type CodeList, type ListFacts, type ListedCode } from "./code-index.js";
-import { OlderCodes } from "./compat/older-codes.js";
+import { UnreplicatedCodes } from "./unreplicated-codes.js";
 
 /** A device has at most this many valid codes: those that expire last. */
 const CODES_PER_DEVICE = 4;
@@ -79,7 +79,7 @@ export function keyOfCode({ index, codeHash }: Pick<EnrolmentCode, "index" | "co
 export class CodeStore {
   readonly store: TableStore<CodeList>;
   readonly #uses: { readonly store: UseTable; readonly keysOf: (key: string) => readonly string[] }[] = [];
-  readonly #older: OlderCodes;
+  readonly #unreplicated: UnreplicatedCodes;
   readonly #index: CodeIndex;
   readonly #options: CodeStoreOptions;
 
@@ -114,7 +114,7 @@ export class CodeStore {
       },
     };
     this.store = new TableStore(kind, database, ".code-list.cbor");
-    this.#older = new OlderCodes(kind, dirname(database.path));
+    this.#unreplicated = new UnreplicatedCodes(kind, dirname(database.path));
   }
 
   /** Opens the one-time codes, and migrates the files of earlier versions. @throws SwarmkeepError `record-damaged` */
@@ -122,7 +122,7 @@ export class CodeStore {
     const book = new CodeStore(options);
     await book.#index.create();
     await book.store.open();
-    await book.#older.load(erasureTime(options, options.nowSeconds()));
+    await book.#unreplicated.load(erasureTime(options, options.nowSeconds()));
     return book;
   }
 
@@ -191,19 +191,22 @@ export class CodeStore {
    */
   async replicateUsed({ index, codeHash }: EnrolmentCode): Promise<void> {
     const listed = this.#codesOf(index).find(({ code }) => equalBytes(code.codeHash, codeHash));
-    if (listed !== undefined) await this.#older.replicate(listed.list.key, this.store, this.#options.nowSeconds());
+    if (listed !== undefined)
+      await this.#unreplicated.replicate(listed.list.key, this.store, this.#options.nowSeconds());
   }
 
   /** Returns a device's codes, sorted by `latestFirst`. */
   #codesOf(index: number): readonly ListedCode[] {
-    return [...this.#index.codesOf(index), ...this.#older.codesOf(index)].sort((a, b) => latestFirst(a.list, b.list));
+    return [...this.#index.codesOf(index), ...this.#unreplicated.codesOf(index)].sort((a, b) =>
+      latestFirst(a.list, b.list),
+    );
   }
 
   /** Returns a device's codes that its current registrar has signed, up to the limit. */
   #validOf(index: number): ListedCode[] {
     const valid: ListedCode[] = [];
     for (const listed of this.#codesOf(index)) {
-      // The same upload can be in both the replicated store and `#older`.
+      // The same upload can be in both the replicated store and `#unreplicated`.
       if (valid.some(({ list }) => list.key === listed.list.key)) continue;
       if (listed.list.isOfRegistrar(this.#options.projection) && valid.push(listed) === CODES_PER_DEVICE) break;
     }

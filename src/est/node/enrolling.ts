@@ -5,10 +5,8 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
-import type { ReportedCapability } from "../../base/compat/capabilities.js";
 import { isForAnyKey } from "../../ca/core/first-boot.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { isDeviceKey } from "../../base/encoding/certified-key.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
 import { HttpError } from "../../base/net/error-body.js";
@@ -26,7 +24,6 @@ import { type HostNames, REFUSED } from "../../ca/core/names/host-names.js";
 import { judgeProofs, judgeEst } from "../core/est-issuance.js";
 import { type EstRules, presentedCertificate } from "../core/est-proofs.js";
 import { type EstProof, type EstRequest, decodeEstRequest, encodeEstRequest } from "../core/est-request.js";
-import { areAble, capabilitiesFor } from "../../ca/node/compat/abilities.js";
 import { neededAuthority } from "../../ca/node/issuing/authority.js";
 import { type FrostTopic, committeeTrust } from "../../committee/node/published.js";
 import {
@@ -43,7 +40,6 @@ import type { CodeStore, OpenCode } from "./code-store.js";
 import type { FactoryKeyStore } from "./factory-key-store.js";
 import type { Naming } from "../../ca/node/names/naming.js";
 import type { RuleStore } from "../../ca/node/names/rule-store.js";
-import type { RecentSlots } from "./compat/recent-slots.js";
 import {
   type JudgedRequest,
   type UseRecords,
@@ -73,7 +69,6 @@ export interface EnrollingOptions extends IssuingOptions, UseRecords, AgentKeyOp
    */
   readonly proofs: DeviceSignatures;
   readonly issuerEnds: IssuerEnds;
-  readonly recentSlots: RecentSlots;
   readonly hostNames: RuleStore<HostNameRule>;
   readonly serials: RuleStore<DevicePage>;
   readonly naming: Naming;
@@ -85,7 +80,7 @@ export interface EnrollingOptions extends IssuingOptions, UseRecords, AgentKeyOp
  * Returns the handler with which this member validates and signs an EST request, whichever member the client contacted.
  */
 export function estTopic(options: EnrollingOptions): FrostTopic {
-  const { replication, inheritance, issued, recentSlots, naming, nowSeconds } = options;
+  const { replication, inheritance, issued, naming, nowSeconds } = options;
   const members = () => options.office().signing;
   return async ({ request, number: rule, seat, tlsKey }) => {
     const decoded = decodeEstRequest(request ?? new Uint8Array());
@@ -109,9 +104,7 @@ export function estTopic(options: EnrollingOptions): FrostTopic {
         markUsed: () => recordUse(options, order, nowSeconds()).then(() => naming.take(decoded)),
       },
     };
-    const prepared = await prepareSignature(options, certificate, seat, authorisation.lane());
-    recentSlots.remember(order.identity, decoded, nowSeconds());
-    return prepared;
+    return prepareSignature(options, certificate, seat, authorisation.lane());
   };
 }
 
@@ -187,15 +180,6 @@ function rulesOf(
   };
 }
 
-function needsOf({ csr, handshake, code }: JudgedRequest, { certificate, factory }: EstProof): ReportedCapability[] {
-  // It is enough to require `factory-keys` or `any-key`: each version that supports one of them also supports
-  // `key-types` and `new-key`.
-  if (factory !== undefined) return ["factory-keys"];
-  if (code !== undefined && isForAnyKey(code)) return ["any-key"];
-  const hasOtherKey = certificate !== undefined && !isDeviceKey(decodeX509Certificate(certificate, "certificate").key);
-  return [...(hasOtherKey ? ["key-types" as const] : capabilitiesFor(csr)), ...(handshake ? ["new-key" as const] : [])];
-}
-
 function inProgressError(): HttpError {
   return new HttpError("a certificate is already being signed for this request", {
     status: 503,
@@ -220,14 +204,7 @@ const SERIALS_MISSED = 8;
 const SIGNING_MILLISECONDS = 60_000;
 
 /** Refusals that concern one proof, so that another proof of the same request may succeed. */
-const OF_ONE_PROOF = [
-  "quota-exceeded",
-  "code-used",
-  "handshake-used",
-  "members-outdated",
-  "too-many-requests",
-  "in-progress",
-];
+const OF_ONE_PROOF = ["quota-exceeded", "code-used", "handshake-used", "too-many-requests", "in-progress"];
 
 const kindOf = (proof: EstProof): string => Object.keys(proof).join();
 
@@ -368,26 +345,17 @@ export class EstEnrolment {
 
   async #collect(csr: Uint8Array, accepted: Accepted): Promise<Uint8Array> {
     const { order, proof, forwarded } = accepted;
-    const { nowSeconds, recentSlots, issuerEnds, office } = this.#options;
+    const { nowSeconds, issuerEnds, office } = this.#options;
     const signal = AbortSignal.timeout(SIGNING_MILLISECONDS);
     const end = accepted.twinEnd ?? issuerEnds.ofAuthority;
     const outlasts = nowSeconds() + order.fields.expires - order.fields.notBefore > end;
-    const issuerEnd = outlasts && (await areAble(office().signing, "issuer-end", signal)) ? end : undefined;
+    const issuerEnd = outlasts ? end : undefined;
     const [{ signing }, now, period] = [office(), nowSeconds(), this.#period(order.serial.index).period];
     const own = this.#authorisation(csr, accepted).repeated()?.slot;
-    const recent = own === undefined ? recentSlots.find(order.identity, now) : undefined;
     const next = { period, k: this.#nextSerial(order.serial.index, period, proof, now), notBefore: now };
-    const isNamed = order.fields.ownNames !== undefined || forwarded.serials !== undefined;
-    const needs = [
-      ...needsOf(order, proof),
-      ...(isNamed ? (["own-names"] as const) : []),
-      ...(forwarded.commonName === undefined ? [] : (["common-names"] as const)),
-      ...(forwarded.listed === undefined ? [] : (["listed-names"] as const)),
-      ...(forwarded.profileDigest === undefined ? [] : (["fleet-settings"] as const)),
-    ];
     const wanted: CollectionRequest = {
       kind: FROST_KIND.est,
-      slot: recent?.period === period && recent.k >= next.k ? recent : next,
+      slot: next,
       encode: (slot) =>
         encodeEstRequest({
           ...slot,
@@ -396,7 +364,6 @@ export class EstEnrolment {
           ...forwarded,
           issuerEnd: issuerEnds.at(order.serial.index, slot, issuerEnd),
         }),
-      needs,
       repeatable: {
         ownSlot: own,
         messageIfAbstaining: (request) =>

@@ -2,7 +2,6 @@
  * Confines the first-boot codes of a tightened fleet to its first-boot batches. An agent sends the proof for its batch.
  * An EST client cannot, so validators also replicate the proofs that registrars upload. `mesh rekey` counts by these.
  */
-import { firstVersionWith } from "../../base/compat/peer.js";
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import { refused } from "../../base/statements/errors.js";
@@ -69,7 +68,7 @@ export class FirstBootBatches {
     throw refused(
       "not-first-boot",
       `fleet ${fleetId} is tightened, and nothing proves that the batch of device ${index} makes its keys at first boot`,
-      `Update an agent to Swarmkeep ${firstVersionWith("tightened-fleets")} or later. For an EST client, have the registrar issue a new code with such a version.`,
+      "For an EST client, have the registrar issue a new code. An agent needs Swarmkeep 0.6.0 or later.",
     );
   }
 

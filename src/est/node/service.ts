@@ -36,7 +36,6 @@ import { SignedUses } from "./signed-uses.js";
 import { type EnrollingOptions, EstEnrolment, estTopic } from "./enrolling.js";
 import { FactoryKeyStore } from "./factory-key-store.js";
 import { Naming } from "../../ca/node/names/naming.js";
-import { RecentSlots } from "./compat/recent-slots.js";
 import { type IssuerLabel, estRoutes, type EstClients, estDeviceOf } from "./routes.js";
 import { RuleStore } from "../../ca/node/names/rule-store.js";
 import { SettingsStore, type SettingsStoreOptions } from "../../ca/node/names/settings-store.js";
@@ -71,7 +70,6 @@ export interface EstServiceOptions
       | "codeUses"
       | "uses"
       | "proofs"
-      | "recentSlots"
       | "issuerEnds"
       | "hostNames"
       | "serials"
@@ -208,7 +206,6 @@ export class EstService {
       tightened,
       settings,
       issuerEnds: new IssuerEnds(options),
-      recentSlots: new RecentSlots(),
     });
   }
 

@@ -9,7 +9,7 @@ import { equalBytes } from "../../base/crypto/bytes.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import type { SqliteStore } from "../../base/runtime/sqlite-store.js";
 import { type ErasingOptions, erasureTime } from "../../base/runtime/witnessed-time.js";
-import { dropRequestUses, migrateUses } from "./compat/use-folder.js";
+import { dropRequestUses, migrateUses } from "./use-migration.js";
 import { USES_SCHEMA, type Use, insertUse } from "./use-table.js";
 
 /** After this many uses, up to four times as many expired records are deleted. */

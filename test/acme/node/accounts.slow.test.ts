@@ -336,24 +336,12 @@ describe("ACME accounts", function () {
     expect((await old.at(mesh.at(3)).find()).location).to.equal(old.at(mesh.at(3)).url);
   });
 
-  it("creates and uses accounts, but refuses changes, while members run an older version", async () => {
-    const missing = new HttpError("no such route", {
-      status: 404,
-      kind: "usage",
-      code: "not-found",
-      advice: "Check the path.",
-    });
+  it("are not acknowledged by members that pose as a version without records", async () => {
+    const missing = new HttpError("no such route", { status: 404, kind: "usage", code: "not-found", advice: "Check." });
     for (const number of [3, 4]) {
-      mesh.lies.set(number, (path, honest) => (path === CA_PATH.acmeChallenge ? honest() : Promise.reject(missing)));
+      mesh.lies.set(number, (path, honest) => (path === CA_PATH.acmeRecord ? Promise.reject(missing) : honest()));
     }
-    await mesh.rotate([1, 5, 3, 4]);
-    const another = new AcmeUser(mesh.at(5));
-    expect([(await another.find()).outcome, (await another.register(given)).outcome]).to.deep.equal([
-      "400 accountDoesNotExist",
-      "201",
-    ]);
-    expect((await another.update({ status: "deactivated" })).json.title).to.equal("accounts-unsupported");
-    expect(await another.certificate(NAMES)).to.include("BEGIN CERTIFICATE");
+    expect((await new AcmeUser(mesh.at(1)).register(given)).json.title).to.equal("too-few-validators");
   });
 
   it("have a limit for each device and fleet, which stops no deactivation and ends with a revocation", async () => {

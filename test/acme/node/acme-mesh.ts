@@ -8,7 +8,7 @@ import { join } from "node:path";
 
 import { getBytes } from "ethers";
 
-import { derivedSecret } from "../../../src/acme/core/compat/derived-credential.js";
+import { derivedSecret } from "../../../src/acme/core/derived-credential.js";
 import { DER, DerReader } from "../../../src/base/encoding/der.js";
 import { toHex0x } from "../../../src/base/encoding/hex.js";
 import { meshLabel, scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";
@@ -44,7 +44,6 @@ import { eventually } from "../../e2e/waiting.js";
 import { NOW, facts, meshId, p256Holder, signX509 } from "../../ca/core/fixtures.js";
 import { BASE, type EstWorld, SCOPE, context, estWorld, registrar } from "../../est/node/est-world.js";
 import { type AcmeServer, type AcmeUser, type Binding, type Directory } from "./acme-user.js";
-import { encodeOwnCapabilities } from "../../../src/base/compat/peer.js";
 
 export const DOMAIN = scopeDomain(meshLabel(meshId), SCOPE);
 const accountOf = (number: number): string => `0x${String(number).padStart(40, "0")}`;
@@ -312,7 +311,7 @@ export class AcmeMesh {
       office() {
         const { signer, committee } = signingStatus.inOffice();
         return {
-          signing: { signer, committee, peers: { seats: [2, 3, 4], get: async () => encodeOwnCapabilities() } },
+          signing: { signer, committee, peers: { seats: [2, 3, 4] } },
           peers: connect(committee.accounts, signer.seat),
         };
       },

@@ -6,7 +6,7 @@ import { keccak_256 } from "@noble/hashes/sha3.js";
 import { expect } from "chai";
 import { getBytes } from "ethers";
 
-import { derivedSecret } from "../../../src/acme/core/compat/derived-credential.js";
+import { derivedSecret } from "../../../src/acme/core/derived-credential.js";
 import { PROFILES } from "../../../src/ca/core/profiles/profile.js";
 import { makeCertificateRequest } from "../../../src/ca/core/x509/csr-proofs.js";
 import { deviceName, meshLabel, scopeDomain } from "../../../src/base/encoding/x509/x509-names.js";

@@ -5,7 +5,6 @@ import { systemClock } from "../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
-import { abilitiesRoute } from "../../../src/ca/node/compat/abilities.js";
 import {
   PATH,
   decodeFrostSignRequest,
@@ -35,7 +34,7 @@ export interface TestMember extends FrostSigning {
   isAway: boolean;
   /** A path for which it gets no requests. */
   loses?: string | undefined;
-  /** A path that it does not know, as a member of an older version. */
+  /** A path for which it answers 404. */
   lacks?: string | undefined;
   onCall?: (path: string) => void;
 }
@@ -105,7 +104,7 @@ export function fourMembers(world: EstWorld): TestMember[] {
     });
     const { committee } = world.signingStatus.inOffice();
     const fixed = { committee, signer, peers, clock: systemClock, log: silentLogger };
-    return { ...fixed, topics: {}, routes: [abilitiesRoute], isAway: false };
+    return { ...fixed, topics: {}, routes: [], isAway: false };
   });
   return members;
 }

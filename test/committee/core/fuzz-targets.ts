@@ -36,7 +36,6 @@ import { type EstRequest, decodeEstRequest, encodeEstRequest } from "../../../sr
 import { decodeHostNameRule, encodeHostNameRule } from "../../../src/ca/core/names/host-name-rule.js";
 import * as serials from "../../../src/ca/core/names/device-page.js";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
-import * as counters from "../../../src/ca/core/compat/issued-serials.js";
 import * as batch from "../../../src/committee/core/frost-batch.js";
 import * as member from "../../../src/committee/core/member-messages.js";
 import * as probe from "../../../src/committee/core/probe.js";
@@ -158,21 +157,6 @@ export const protocolTargets: readonly FuzzTarget[] = [
     [[word, key32]],
     attestation.encodeBatchContent,
     attestation.decodeBatchContent,
-  ),
-  target(
-    "decodeSerialsRequest",
-    [{ ceremony: 3, offset: 16_384 }],
-    counters.encodeSerialsRequest,
-    counters.decodeSerialsRequest,
-  ),
-  target<counters.SerialsAnswer>(
-    "decodeSerialsAnswer",
-    [
-      { records: [{ index: 5, period: 7, k: 1, digest: word }], next: null, known: "1/2/3" },
-      { records: [], next: 16_384, known: null },
-    ],
-    counters.encodeSerialsAnswer,
-    counters.decodeSerialsAnswer,
   ),
   target(
     "decodeHostNameRule",

@@ -125,7 +125,7 @@ describe("a TLS handshake in a tightened fleet", () => {
     expect((await errorOf(renew(await issued("est"), other.csr))).message).to.match(/^503/);
   });
 
-  it("does not leave the refusal of an agent's handshake to a member of an earlier version", async () => {
+  it("does not leave the refusal of an agent's handshake to a member that ignores the rule", async () => {
     const certificate = await issued("own");
     const asEst = entryOfFacts(BASE, { ...decodeDeviceCertificate(certificate), way: "est" });
     // Seat 2 lacks the rule. Seat 4 is dishonest, and has had it sign the same certificate by EST.

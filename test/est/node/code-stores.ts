@@ -1,10 +1,10 @@
 /** Stores of one-time codes without a validator around them. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { GROUP_COUNT } from "../../../src/ca/core/replication.js";
+import { FIRST_POSITION } from "../../../src/ca/core/replication.js";
 import { RECORD_PATHS } from "../../../src/ca/node/replication/carrying.js";
 import { type RecordDatabase, openRecordDatabase } from "../../../src/ca/node/replication/record-database.js";
-import type { ReplicatedStore } from "../../../src/ca/node/replication/replicated-store.js";
+import type { TableStore } from "../../../src/ca/node/replication/table-store.js";
 import { CodeStore } from "../../../src/est/node/code-store.js";
 import type { Projection } from "../../../src/ledger/projection.js";
 import { NOW } from "../../ca/core/fixtures.js";
@@ -27,8 +27,8 @@ export async function closeCodes(): Promise<void> {
   databases.clear();
 }
 
-/** Returns the records of a store of codes or uses, including those that have ended but are not deleted yet. */
-export function recordsOf<T>(store: ReplicatedStore<T>): T[] {
-  const entries = Array.from({ length: GROUP_COUNT }, (_, group) => [...store.listGroup(group, "", 0)]).flat();
-  return entries.flatMap((entry) => (entry && store.findId(bytesToHex(entry.id))?.record) ?? []);
+/** Returns the first page of records of a store of codes or uses, including those that have ended but are not deleted yet. */
+export async function recordsOf<T>(store: TableStore<T>): Promise<T[]> {
+  const { entries } = await store.changesAfter(FIRST_POSITION, 0);
+  return entries.flatMap(({ id }) => store.findId(bytesToHex(id))?.record ?? []);
 }

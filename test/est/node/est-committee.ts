@@ -20,7 +20,6 @@ import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { decodeCertsOnly } from "../../../src/ca/core/x509/cms.js";
 import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { memberCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
-import { abilitiesRoute } from "../../../src/ca/node/compat/abilities.js";
 import { IssuedStore } from "../../../src/ca/node/issuing/issued-store.js";
 import { signedRoute } from "../../../src/ca/node/issuing/late-repeats.js";
 import { ALL_DEVICES } from "../../../src/ca/node/record/entry-table.js";
@@ -87,7 +86,7 @@ async function openSeat(world: EstWorld, signing: TestMember) {
   } as never);
   Object.assign(signing, {
     topics: { [FROST_KIND.est]: est.topic },
-    routes: [abilitiesRoute, signedRoute(issued), recordRoute(issued)],
+    routes: [signedRoute(issued), recordRoute(issued)],
   });
   const quiet = { log: silentLogger, metrics: createMetrics(false), explain: () => undefined, limits: UNHURRIED };
   const { port } = await est.listen({ listen: "127.0.0.1:0", identity: world.identity, ...quiet });

@@ -40,8 +40,6 @@ import { JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { SwarmkeepError } from "../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
-import { CA_PATH } from "../../../src/ca/core/paths.js";
-import { abilitiesRoute } from "../../../src/ca/node/compat/abilities.js";
 import type { Gap } from "../../../src/ca/record/gaps.js";
 import { EstService } from "../../../src/est/node/service.js";
 import type { Inheritance } from "../../../src/ca/node/issuing/inheritance.js";
@@ -153,8 +151,6 @@ export interface EstWorld {
   /** The fleet's rule for host names, as other validators return it. */
   hostNames: Uint8Array | undefined;
   now: number;
-  /** Whether the other members have a released version. */
-  isOutdated: boolean;
   /** How complete the record of certificates is. */
   readonly coverage: { recordReaches: number; recordGaps: readonly Gap[] };
   /** That of its signer. */
@@ -229,7 +225,6 @@ export async function estWorld(holders: readonly Holder[], rootValidity = validi
   const state = {
     asked: 0,
     now: NOW,
-    isOutdated: false,
     coverage: { recordReaches: Infinity, recordGaps: [] },
     identity,
     orders,
@@ -245,13 +240,7 @@ export async function estWorld(holders: readonly Holder[], rootValidity = validi
       orders.push(decodeEstRequest(decodeFrostCommitRequest(body).request ?? new Uint8Array()));
       throw away();
     },
-    async get(_seat: number, path: string) {
-      if (path === CA_PATH.abilities) {
-        if (!state.isOutdated) return (await abilitiesRoute.handle({} as never, { kind: "anyone" })).body;
-        throw new SwarmkeepError("no such route", { kind: "usage", code: "not-found", advice: "Check the path." });
-      }
-      throw away();
-    },
+    get: () => Promise.reject(away()),
   };
   const away = (): SwarmkeepError =>
     new SwarmkeepError("away", { kind: "network", code: "connection-refused", advice: "Try another." });

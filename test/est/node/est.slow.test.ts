@@ -579,7 +579,7 @@ describe("one-time codes at a validator", () => {
     const again = await openCodes(folder, world.signingStatus.projection);
     expect(open(again)).to.have.length(4);
     await again.store.sweep(NOW + 603);
-    expect([open(again), recordsOf(again.store).length]).to.deep.equal([["five"], 1]);
+    expect([open(again), (await recordsOf(again.store)).length]).to.deep.equal([["five"], 1]);
   });
 
   it("refuses enrolment codes once the fleet's storage limit is reached", async () => {
@@ -606,9 +606,9 @@ describe("one-time codes at a validator", () => {
       book.take(codesMessage([[BASE, names[i] as string, first.key]], { expiry: NOW + 600 + i }));
     for (const [i] of names.entries()) await send(i);
     await book.store.sweep(NOW);
-    expect(recordsOf(book.store)).to.have.length(4);
+    expect(await recordsOf(book.store)).to.have.length(4);
     for (let i = 0; i < 4; i++) expect(await codeOf(send(i))).to.equal("too-many-codes");
-    expect(recordsOf(book.store)).to.have.length(4);
+    expect(await recordsOf(book.store)).to.have.length(4);
     const open = (one: CodeStore): string[] => names.filter((name) => one.find(BASE, name, NOW) !== undefined);
     expect(open(book)).to.deep.equal(names.slice(4));
     expect(open(await openCodes(folder, world.signingStatus.projection))).to.deep.equal(names.slice(4));

@@ -359,17 +359,13 @@ describe("keys of EST clients", () => {
       ["rsa", "Digital Signature, Key Encipherment"],
       ["p384", "Digital Signature"],
     ] as const) {
-      it(`${name} enrols with a code once members know it, and has its key usage and a twin`, async () => {
+      it(`${name} enrols with a code, and has its key usage and a twin`, async () => {
         const csr = await csrOf(name);
         const written = Buffer.from(pem("CERTIFICATE REQUEST", csr));
         expect((await errorOf(readPublicKeys(written, "manifest"))).message).to.contain("expected Ed25519 or P-256");
         const key = (await readKeyToCertify(written, "csr")) ?? "none";
         await world.service.codes.take(codesMessage([[BASE, "code", key]]));
-        world.isOutdated = true;
-        expect(await send("simpleenroll", csr, { auth: `${BASE}:code` })).to.equal("members-outdated");
-        expect(world.issuing.issued.count).to.equal(0);
-        // Beyond the time in which a used code may be repeated.
-        [world.isOutdated, world.now] = [false, NOW + 40];
+        world.now = NOW + 40;
         expect(await send("simpleenroll", csr, { auth: `${BASE}:code` })).to.equal(FORWARDED);
 
         const original = await certified(world, (await judged(lastOrder())).message);

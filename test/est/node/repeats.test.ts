@@ -26,7 +26,6 @@ import { type TestMember, fourMembers, signInOneRound } from "../../ca/node/four
 import { BASE, type EstWorld, codesMessage, estWorld, plainRequest } from "./est-world.js";
 import { collectCertificate } from "../../../src/ca/node/issuing/collecting.js";
 import { authorityEnd } from "../../../src/ca/node/issuing/authority.js";
-import { abilitiesRoute } from "../../../src/ca/node/compat/abilities.js";
 
 const PERIOD_SECONDS = 3_600;
 const START = NOW - (NOW % PERIOD_SECONDS) + PERIOD_SECONDS;
@@ -126,9 +125,6 @@ describe("a repeated request of an EST client", () => {
   it("gets a certificate that ends with its issuer, and the same one if it then asks for the other issuer", async () => {
     const [device, end] = [await newDevice(), START + 600];
     const enrol = () => at(1).service.enrol(device.csr, {}, new AbortController().signal, () => end);
-    const amongOlder = await at(1).service.enrol((await newDevice()).csr, {}, new AbortController().signal, () => end);
-    expect(decodeDeviceCertificate(amongOlder).expires, "with members of an earlier version").to.equal(START + 3_600);
-    for (const one of members) one.routes = [...one.routes, abilitiesRoute];
     expect(await codeOf(enrol()), "an end of the member's own choice").to.equal("statement-unknown");
     for (const seat of SEATS) at(seat).service.offerTwins({ source: { issuerEnds: () => [end] } } as never);
     const certificate = await enrol();

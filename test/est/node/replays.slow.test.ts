@@ -14,7 +14,6 @@ import { encodeEnrolmentCodes, hashOfCode, hashOfCodeList } from "../../../src/c
 import { firstBootKeyHash } from "../../../src/ca/core/first-boot.js";
 import { COMMON_NAMES, encodeDevicePage, encodePageValues, pageOf } from "../../../src/ca/core/names/device-page.js";
 import { scopeOfNameSpace } from "../../../src/ca/core/names/name-grants.js";
-import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { makeCertificateRequest, renewalAttribute, renewedKeyProof } from "../../../src/ca/core/x509/csr-proofs.js";
 import { decodeCertificateRequest } from "../../../src/ca/core/x509/pkcs10.js";
 import { requestIdentity } from "../../../src/ca/core/x509/request-identity.js";
@@ -200,13 +199,6 @@ describe("an EST device whose requests are sent again", () => {
       expect(signedPart(await mesh.post(request, { ...client, seat: 4 }))).to.deep.equal(signedPart(certificate));
       shown = [certificate, next.privateKey];
     }
-  });
-
-  it("renews its key while the other members know no handshakes", async () => {
-    const certificate = await enrolled(YEAR);
-    await mesh.setDay(1);
-    for (const { signing } of mesh.seats) signing.lacks = CA_PATH.abilities;
-    expect(startOf(await mesh.post(csr, { shown: [certificate, device.privateKey] }))).to.equal(mesh.world.now);
   });
 
   it("is signed for with a new code while replays exhaust its rate limit at the signers", async () => {

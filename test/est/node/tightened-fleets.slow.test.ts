@@ -12,7 +12,7 @@ import {
   encodeTighteningRequest,
   tighteningDigest,
 } from "../../../src/ca/core/tightening.js";
-import { abilitiesRoute } from "../../../src/ca/node/compat/abilities.js";
+import { abilitiesRoute } from "../../../src/ca/node/abilities.js";
 import { decodePartialAnswer } from "../../../src/committee/core/api.js";
 import { expectCanTighten, tighteningOf } from "../../../src/fleet/tightening.js";
 import { publicKeyStruct } from "../../../src/ledger/points.js";

@@ -6,7 +6,6 @@ import { setImmediate } from "node:timers/promises";
 
 import { malformed } from "../../../base/encoding/refusal.js";
 import { decodeHandoverPage, encodeHandoverRequest } from "../../core/records.js";
-import { pageOfOlderMember } from "../compat/no-records.js";
 import { type Held, type AcmeRecordStore, digestOf } from "./record-store.js";
 
 /** A reader yields one event loop turn per this much verification time, which is about that of an ordinary record. */
@@ -82,7 +81,7 @@ export class ReportReader {
 
   async #fetch({ shelf, ceremony, digests }: Question, signal: AbortSignal): Promise<void> {
     const request = encodeHandoverRequest({ kind: shelf.kind, ceremony, digests, after: this.#current.after });
-    const { records, next, known } = await this.#post(request, signal).then(decodeHandoverPage, pageOfOlderMember);
+    const { records, next, known } = decodeHandoverPage(await this.#post(request, signal));
     const size = records.reduce((sum, { length }) => sum + length, this.#current.size);
     if (size > this.#maximumBytes() || (next !== null && records.length === 0))
       throw malformed("handoverPage.records", `have ${size} bytes by now, and ${records.length} are in the last page`);

@@ -5,7 +5,6 @@
  */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import { lacks } from "../../../base/compat/peer.js";
 import { TokenBuckets } from "../../../base/net/token-buckets.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Committee, Peers, SigningStatus } from "../../../committee/node/published.js";
@@ -40,12 +39,8 @@ export interface Shared<Item> {
   readonly isComplete: boolean;
   /** Returns whether t members store a record that matches the predicate. */
   isHeld(has: (item: Item) => boolean): boolean;
-  /** Like `isHeld`, but also counts members without `acme-records`, which need no record to serve a new account. */
-  isAccepted(has: (item: Item) => boolean): boolean;
   /** The records in all answers. */
   readonly reported: readonly Item[];
-  /** Whether t of the answering members have the capability `acme-records`. */
-  readonly canStore: boolean;
 }
 
 export class Sharing {
@@ -115,13 +110,12 @@ export class Sharing {
     const own = await stored(shelf, name);
     const { committee, signer } = this.#options.signingStatus;
     if (committee === undefined) {
-      return { isComplete: false, canStore: false, reported: [], isHeld: () => false, isAccepted: () => false };
+      return { isComplete: false, reported: [], isHeld: () => false };
     }
     const { epoch, quorum } = committee;
     const records = own.map(({ encoded }) => encoded);
     const body = encodeRecordExchange({ kind: shelf.kind, epoch, name: hexToBytes(name), records });
     const reports: Item[][] = signer === undefined ? [] : [own];
-    let withoutRecords = 0;
     const peers = this.#peersOf(committee, signer?.seat);
     await new Promise<void>((resolve) => {
       const ask = async (seat: number): Promise<void> => {
@@ -131,8 +125,8 @@ export class Sharing {
           const report = answer.flatMap((one) => shelf.verified(one) ?? []).filter(({ names }) => names.includes(name));
           reports.push(report);
           if (reports.filter((other) => summaryOf(other) === summaryOf(report)).length >= quorum.t) resolve();
-        } catch (error) {
-          if (lacks("acme-records", error)) withoutRecords++;
+        } catch {
+          // A member that fails gives no report.
         }
       };
       void Promise.all(peers.seats.map(ask)).then(() => resolve());
@@ -140,13 +134,10 @@ export class Sharing {
     const answers = [...reports];
     shelf.take(answers, quorum, name);
     await shelf.flush();
-    const holders = (has: (item: Item) => boolean): number => answers.filter((report) => report.some(has)).length;
     return {
-      isComplete: answers.length + withoutRecords >= quorum.t,
-      canStore: answers.length >= quorum.t,
+      isComplete: answers.length >= quorum.t,
       reported: answers.flat(),
-      isHeld: (has) => holders(has) >= quorum.t,
-      isAccepted: (has) => holders(has) + withoutRecords >= quorum.t,
+      isHeld: (has) => answers.filter((report) => report.some(has)).length >= quorum.t,
     };
   }
 }

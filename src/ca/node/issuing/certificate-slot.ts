@@ -13,7 +13,7 @@ export interface CertificateSlot {
 /**
  * Tells a signer what to do with an EST request that it has already signed with another slot. With `sameSlot` it
  * refuses. With `anySlot` it signs one more slot, which rescues a request for which no slot has a quorum
- * because members have signed it with different slots. Members that run an older version always send `anySlot`.
+ * because members have signed it with different slots.
  */
 export const RETRY_RULE = { anySlot: 0, sameSlot: 1 } as const;
 

@@ -3,7 +3,6 @@
  * section 2.5). Each signer of a certificate asks every previous member: nine requests in a committee of four.
  * Each lookup gets the page that a request of its own would have brought, and is decided by itself.
  */
-import { ifSupported } from "../../../base/compat/peer.js";
 import { Batcher } from "../../../base/runtime/batcher.js";
 import { type Clock, pause } from "../../../base/runtime/clock.js";
 import { deviceOf } from "../../record/entries.js";
@@ -27,7 +26,6 @@ export const isLookup = ({ table, from, to }: HandoverRequest): boolean => table
 export class ClaimLookups {
   readonly #read: Read;
   readonly #batcher: Batcher<Lookup, RecordPage | undefined>;
-  #takesNames = true;
 
   constructor(read: Read, { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal }) {
     this.#read = read;
@@ -42,7 +40,7 @@ export class ClaimLookups {
 
   /** @throws the reason of `wanted`; the errors of the request */
   async read(request: HandoverRequest, wanted: AbortSignal): Promise<RecordPage> {
-    const shared = this.#takesNames ? await this.#batcher.add({ request, wanted }) : undefined;
+    const shared = await this.#batcher.add({ request, wanted });
     wanted.throwIfAborted();
     return shared ?? this.#read(request, () => wanted.throwIfAborted());
   }
@@ -57,10 +55,9 @@ export class ClaimLookups {
     if (requests.length === 1) return [await this.#read(first, expectWanted)];
     const only = [...new Set(requests.map(({ from }) => from))].sort((a, b) => a - b);
     const range = { from: Math.min(...only), to: Math.max(...only) + 1 };
-    const page = await ifSupported("record-gaps", this.#read({ ...first, ...range, only }, expectWanted));
-    if (page === undefined) this.#takesNames = false;
+    const page = await this.#read({ ...first, ...range, only }, expectWanted);
     return requests.map(({ ceremony, since, from, to }) => {
-      if (page === undefined || page.end < to || ceremony !== first.ceremony || since !== first.since) return undefined;
+      if (page.end < to || ceremony !== first.ceremony || since !== first.since) return undefined;
       return { ...page, end: to, entries: page.entries.filter((entry) => deviceOf(entry) === from) };
     });
   }

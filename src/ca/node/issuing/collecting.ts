@@ -4,7 +4,6 @@
  * values are called a slot. A signer that has signed a request is "bound": it refuses the same request with another
  * slot.
  */
-import type { ReportedCapability } from "../../../base/compat/capabilities.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { agreedByMoreThan } from "../../../base/statements/quorum.js";
@@ -18,7 +17,6 @@ import {
   judgeOwnRequest,
 } from "../../../committee/node/published.js";
 import { signedBySwarm } from "../../core/x509/x509-authority.js";
-import { expectAble } from "../compat/abilities.js";
 import { type CertificateSlot, RETRY_RULE, isUsedError, slotIn, slotKey } from "./certificate-slot.js";
 import { tooFewToSign } from "./too-few.js";
 
@@ -31,8 +29,6 @@ export interface CollectionRequest {
   readonly slot: CertificateSlot;
   /** Encodes the request that is forwarded to the signers. */
   readonly encode: (slot: CertificateSlot) => Uint8Array;
-  /** The features that a member must support to validate the request. */
-  readonly needs?: readonly ReportedCapability[];
   /** Set if the signers bind the request to one slot, so that a client that repeats it gets the same certificate. */
   readonly repeatable?: {
     /** The slot with which this member has signed the request before, if any. */
@@ -65,15 +61,14 @@ type Outcome =
 
 /**
  * Returns the certificate, DER.
- * @throws the refusal of this member, or of more than f others; HttpError `too-few-validators`, `members-outdated`
+ * @throws the refusal of this member, or of more than f others; HttpError `too-few-validators`
  */
 export async function collectCertificate(
   signing: FrostSigning,
   wanted: CollectionRequest,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  const { repeatable, needs = [] } = wanted;
-  await expectAble(signing, needs, signal);
+  const { repeatable } = wanted;
   let attempt: Attempt = {
     slot: repeatable?.ownSlot ?? wanted.slot,
     rule: repeatable === undefined ? RETRY_RULE.anySlot : RETRY_RULE.sameSlot,

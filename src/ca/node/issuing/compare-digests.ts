@@ -1,5 +1,4 @@
 /** Finds the devices whose certificates differ between members (docs/protocol/committee.md, section 2.8). */
-import { lacks } from "../../../base/compat/peer.js";
 import { quorumOf } from "../../../base/statements/quorum.js";
 import type { Office } from "../../../ledger/projection.js";
 import { differingGroups } from "../../record/digests.js";
@@ -27,8 +26,6 @@ export interface Compared {
   /** The devices whose certificates have to be copied. */
   readonly differing: readonly DeviceRange[];
   readonly end: number;
-  /** Whether a member has answered like a version without digests. */
-  readonly isAnyOutdated: boolean;
 }
 
 /** Compares the digests of the first groups from a device on. @returns undefined without those of n - f members */
@@ -39,13 +36,12 @@ export async function compareDigests(
 ): Promise<Compared | undefined> {
   const { office, before, account, own, members, reader, patience, signal } = comparison;
   const { n, f } = quorumOf(before.committee.length);
-  const request = { ceremony: Number(office.ceremony), since };
-  const self: RecordSource = { name: account, read: (part) => own({ ...request, ...part, table: "digests" }) };
-  const sources = [self, ...members.map((member) => member.digests(request))];
+  const request = { ceremony: Number(office.ceremony), table: "digests", since } as const;
+  const self: RecordSource = { name: account, read: (part) => own({ ...request, ...part }) };
+  const sources = [self, ...members.map((member) => member.source(request))];
   const waiting = { f, needed: n - f, patience, signal };
-  const { end, reports, missing } = await reader.round(sources, { from, to: END_OF_INDEXES }, waiting);
+  const { end, reports } = await reader.round(sources, { from, to: END_OF_INDEXES }, waiting);
   const mine = reports.find(({ name }) => name === account);
   if (mine === undefined || reports.length < n - f) return undefined;
-  const isAnyOutdated = [...missing.values()].some((error) => lacks("record-digests", error));
-  return { differing: differingGroups(mine, reports, f), end, isAnyOutdated };
+  return { differing: differingGroups(mine, reports, f), end };
 }

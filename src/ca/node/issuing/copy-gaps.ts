@@ -18,7 +18,7 @@ export class CopyGaps {
   noteQuorum(reports: readonly RecordPage[], f: number, start: number): void {
     const all = reports.map(({ coverage }) => coverage?.gaps ?? []);
     const enough = Math.max(1, all.length - 2 * f);
-    // A rebuilt database or an earlier program shows the same gap as the beginning of its record.
+    // A rebuilt or migrated database shows the same gap as the beginning of its record.
     const inAnyForm = reports.map(({ begins }, i) => gapsOf({ begins, gaps: all[i] ?? [] }));
     this.#add(overlapOf(unionOf(...all), coveredBy(enough, inAnyForm), [[0, start]]));
   }

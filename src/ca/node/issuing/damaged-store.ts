@@ -9,7 +9,7 @@ import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { isDamage } from "../../../base/runtime/sqlite-store.js";
 import { IssuedStore } from "./issued-store.js";
-import { hasContent, hasJournal } from "../compat/issued-journal.js";
+import { hasContent, hasJournal } from "./journal-migration.js";
 
 /**
  * Opens the database of certificates, after replacing it if it is damaged or has disappeared.

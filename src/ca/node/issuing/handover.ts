@@ -47,7 +47,7 @@ import { ALL_DEVICES } from "../record/entry-table.js";
 import { type Compared, compareDigests } from "./compare-digests.js";
 import { CopyGaps } from "./copy-gaps.js";
 import type { DevicesFirst } from "./devices-first.js";
-import type { IssuedStore, SerialRules } from "./issued-store.js";
+import type { IssuedStore } from "./issued-store.js";
 import { PreviousMember } from "./previous-members.js";
 import { RecoveryLimits } from "./recovery-limits.js";
 import { comparedUntil } from "./same-members.js";
@@ -75,7 +75,8 @@ const RELAYED_AT_ONCE = 64;
 /** Time for which the members that could fill a gap are asked whether they are back. */
 const PROBE_MILLISECONDS = 10_000;
 
-export interface HandoverOptions extends SerialRules {
+export interface HandoverOptions {
+  readonly periodSeconds: number;
   readonly signingStatus: SigningStatus;
   readonly issued: IssuedStore;
   /** Connects to the members of a committee, except the one in the seat `own`. */
@@ -220,9 +221,9 @@ export class Handover {
     }
   }
 
-  /** Returns whether n - f previous members answer with digests, and none runs a version without them. */
+  /** Returns whether n - f previous members answer with digests. */
   async canCompare(): Promise<boolean> {
-    return (await this.#compare(this.#since.certificates, 0))?.isAnyOutdated === false;
+    return (await this.#compare(this.#since.certificates, 0)) !== undefined;
   }
 
   async #compare(since: number, from: number): Promise<Compared | undefined> {
@@ -345,7 +346,7 @@ export class Handover {
     isUrgent: boolean,
   ): Promise<number> {
     const { office, signingStatus, patience } = this.#options;
-    const { members, reader, remaining } = this.#committee(from);
+    const { reader, remaining } = this.#committee(from);
     const { n, f } = quorumOf(from.committee.length);
     // The members of a committee that was removed from office may be permanently unavailable.
     const isGone = office.ceremony < from.ceremony;
@@ -364,8 +365,7 @@ export class Handover {
       ...one,
       entries: this.#limits?.permitted(table, one.entries, since) ?? one.entries,
     }));
-    const outdated = members.filter(({ isOutdated }) => isOutdated).length;
-    await this.#store(table, permitted, quorumOf(from.committee.length), outdated);
+    await this.#store(table, permitted, quorumOf(from.committee.length));
     if (table === "certificates" && isFew) await this.#noteFew(permitted, from, later.at(-1) as Office);
     // Skip the rest of the range. An entry needs more than f reports, so these few members cannot confirm any, and a
     // dishonest one could send short pages for ever.
@@ -402,12 +402,8 @@ export class Handover {
     await issued.certificates.store(marks.filter(isNew));
   }
 
-  /**
-   * Merges the members' reports for one page, and stores the result.
-   * @param outdated the number of members without `certificate-record`, which report no details of certificates
-   */
-  async #store(table: Table, reports: readonly Report[], { n, t, f }: Quorum, outdated: number): Promise<void> {
-    const isOutdated = outdated > f;
+  /** Merges the members' reports for one page, and stores the result. */
+  async #store(table: Table, reports: readonly Report[], { n, t, f }: Quorum): Promise<void> {
     const { issued, account, clock, time, periodSeconds } = this.#options;
     const stored = new Set(reports.find(({ name }) => name === account)?.entries);
     const isNew = (entry: Entry): boolean => !stored.has(entry);
@@ -422,7 +418,6 @@ export class Handover {
       );
       failpoint("inheritance.before-write");
       await issued.inherit(claims.filter(isNew));
-      if (isOutdated) await issued.listSerials(claims, this.#options);
       this.taken.claims += claims.length;
     } else if (table === "certificates") {
       const certificates = confirmedCertificates(countsOf(reports, f), f);
@@ -431,10 +426,10 @@ export class Handover {
       const witnesses = witnessesOf(missing.every(isMark) ? [] : reports, f);
       // If fewer than t previous members are left, a certificate counts as signed when all remaining members vouch for
       // it.
-      const needed = Math.min(t, reports.length) - outdated;
+      const needed = Math.min(t, reports.length);
       await issued.certificates.takeOver(missing, (entry) => (witnesses.get(entry) ?? 0) >= needed);
       await issued.certificates.store(confirmedLateMarks(reports, f));
-      const begins = (isOutdated ? null : beginningOf(reports, f)) ?? Infinity;
+      const begins = beginningOf(reports, f) ?? Infinity;
       this.#begins = Math.min(this.#begins, begins);
       this.taken.certificates += certificates.length;
     } else {
@@ -474,15 +469,14 @@ export class Handover {
     const term = officeName(office);
     const known = this.#earlier.get(term);
     if (known !== undefined) return known;
-    const { issued, connect, clock, signal } = this.#options;
+    const { connect, clock, signal } = this.#options;
     const accounts = new Map(
       office.committee.flatMap((member, i) => (member === ZeroAddress ? [] : [[i + 1, member] as const])),
     );
     const own = seatOf(accounts, this.#options.account);
     const peers = connect(accounts, own);
-    const common = { peers, term, store: issued.store, clock, signal };
     const members = [...accounts].flatMap(([seat, account]) =>
-      seat === own ? [] : new PreviousMember({ ...common, seat, account }),
+      seat === own ? [] : new PreviousMember({ peers, seat, account, clock, signal }),
     );
     const earlier = {
       peers,

@@ -17,7 +17,6 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
 import { type SigningStatus, formerKeys, officeName } from "../../../committee/node/published.js";
 import type { DeviceSerial } from "../../core/issuance-rules.js";
-import { decodeSerialsRequest } from "../../core/compat/issued-serials.js";
 import { END_OF_INDEXES } from "../../record/entries.js";
 import { type Gap, completeFrom, gapsOf, gapsUntil } from "../../record/gaps.js";
 import {
@@ -27,15 +26,13 @@ import {
   decodeHandoverRequest,
   encodeRecordPage,
 } from "../../record/pages.js";
-import { stateAfterJournal } from "../compat/issued-journal.js";
-import { SerialReaders } from "../compat/serial-readers.js";
-import { removeReports } from "../compat/serial-report.js";
 import { type Slice, pageOfNamed } from "../record/entry-table.js";
 import { GroupDigests } from "../record/group-digests.js";
 import { DevicesFirst } from "./devices-first.js";
 import { keepFillingGaps } from "./gap-filling.js";
 import { Handover, type HandoverOptions, type PreviousRecords, firstPeriodAt } from "./handover.js";
 import type { IssuedStore } from "./issued-store.js";
+import { stateAfterJournal } from "./journal-migration.js";
 import { crlTimesOf, isBegunLongPeriod } from "./fleet-periods.js";
 import { Rebuilding, recordsLost, stillRebuilding } from "./rebuilding.js";
 import { CHECK_SECONDS, breakIn, comparedUntil, hasSameMembers } from "./same-members.js";
@@ -61,7 +58,6 @@ export interface InheritanceOptions {
   readonly timeOf: HandoverOptions["timeOf"];
   /** Account of this member. */
   readonly account: string;
-  readonly meshId: Uint8Array;
   /** The file that names the last term of office for which the handover of claims was completed. */
   readonly path: string;
   /** Returns the mean duration of recent certificates, by which copies give way. */
@@ -97,7 +93,6 @@ export class Inheritance {
   /** When the committee took office, in seconds since 1970. Set by `begin`. */
   termStart?: number;
   readonly #options: InheritanceOptions & Pick<HandoverOptions, "devicesFirst">;
-  readonly #readers: SerialReaders;
   #pending: Pending | undefined;
   #term = new AbortController();
   #rebuilding: Rebuilding | undefined;
@@ -105,14 +100,11 @@ export class Inheritance {
   #digests: GroupDigests | undefined;
   /** Name of the committee term at whose beginning this validator knew all earlier claims. */
   #known: string | undefined;
-  /** First period for which the committee in office can sign. */
-  #firstPeriod = 0;
   /** Whether records are missing because another process signed for this validator. */
   #isDisputed = false;
 
   constructor(options: InheritanceOptions) {
     this.#options = { ...options, devicesFirst: new DevicesFirst(options.clock, options.certificateMilliseconds) };
-    this.#readers = new SerialReaders(options.issued);
   }
 
   /**
@@ -131,7 +123,6 @@ export class Inheritance {
     this.#isDisputed = before?.isDisputed === true;
     if (parameters === undefined) return;
     const periodSeconds = Number(parameters.certificatePeriodSeconds);
-    this.#firstPeriod = firstPeriodAt(time, periodSeconds);
     if (issued.state.known === undefined) {
       const period = firstPeriodAt(seconds(clock), periodSeconds);
       await issued.remember(done === undefined ? { known: null } : stateAfterJournal(done, period, periodSeconds));
@@ -324,16 +315,6 @@ export class Inheritance {
   }
 
   /**
-   * Answers a validator without `certificate-record`.
-   * @throws the errors of `answerRange` and `SerialReaders.page`
-   */
-  answer(body: Uint8Array, reader: string): Uint8Array {
-    const request = decodeSerialsRequest(body);
-    this.#expectLeft(request.ceremony);
-    return this.#readers.page(reader, request, this.#known ?? null, this.#firstPeriod);
-  }
-
-  /**
    * Returns the term of office that a ceremony began. Throws unless this validator has stopped signing for the previous
    * committee, and has complete records.
    */
@@ -353,7 +334,6 @@ export class Inheritance {
   }
 
   close(): void {
-    this.#readers.clear();
     this.#term.abort(new Error("another committee took office, or the validator stops"));
     this.#pending?.stop.abort(new Error("another committee took office, or the validator stops"));
     this.#pending = undefined;
@@ -370,7 +350,6 @@ export class Inheritance {
     const over = new AbortController();
     const signal = AbortSignal.any([stop.signal, over.signal]);
     const handover = new Handover({ ...this.#options, ...times, office, before: before.office, own, signal });
-    await removeReports(issued.store);
     pending.handover = handover;
     try {
       const isSame = hasSameMembers(signingStatus.projection, office, before.office);
@@ -391,7 +370,6 @@ export class Inheritance {
       handover.close();
     }
     stop.signal.throwIfAborted();
-    await removeReports(issued.store);
     if (this.#pending === pending) this.#pending = undefined;
   }
 
@@ -400,7 +378,7 @@ export class Inheritance {
     const { issued, log } = this.#options;
     const reason =
       breakIn(issued.state, before) ??
-      ((await handover.canCompare()) ? undefined : "a member runs an earlier version, or too few have sent digests");
+      ((await handover.canCompare()) ? undefined : "too few members have sent digests");
     if (reason !== undefined) log.info({ reason }, "the members stay, but their records are copied in full");
     return reason === undefined;
   }

@@ -25,7 +25,7 @@ import {
 } from "../../record/entries.js";
 import type { Gap } from "../../record/gaps.js";
 import type { DeviceRange } from "../../record/pages.js";
-import { addBareSerials } from "../compat/bare-serials.js";
+import { addBareSerials } from "../record/bare-serials.js";
 import { type CertificateFacts, CertificateLog, entryOfFacts } from "../record/certificate-log.js";
 import {
   ALL_DEVICES,
@@ -38,7 +38,7 @@ import {
 } from "../record/entry-table.js";
 import { Reenrolments } from "../record/reenrolments.js";
 import { RefusalLog } from "../record/refusal-log.js";
-import { type JournalSlice, migrateJournal } from "../compat/issued-journal.js";
+import { type JournalSlice, migrateJournal } from "./journal-migration.js";
 
 /** The two forms of a certificate. A serial can be claimed once for each form. */
 export const FORM = { compact: 0, x509: 1 } as const;

@@ -23,7 +23,6 @@ import type { Sealer } from "../../../base/runtime/sealed-file.js";
 import { statementDigest } from "../../../base/statements/eip712.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { folderOfKeys } from "../compat/key-folders.js";
 import { FileUses } from "./file-uses.js";
 import type { Projection } from "../../../ledger/projection.js";
 import {
@@ -35,6 +34,8 @@ import {
 } from "../../../committee/node/published.js";
 
 const PURPOSE = "pre-shared keys";
+/** Subfolder for messages that name their recipient. Those without one, from before 0.4.0, are in the folder itself. */
+const ADDRESSED = "addressed";
 
 /**
  * The pre-shared keys from one upload. If two uploads contain a key for the same device, an upload addressed to this
@@ -136,7 +137,7 @@ export class PskStore {
     }
     expectOfRegistrar(signingStatus.projection, { fleetId, digest, signature, devices: keys }, "keys");
     const signer = recover(digest, signature);
-    const folder = folderOfKeys(this.#folder, recipient);
+    const folder = recipient === undefined ? this.#folder : join(this.#folder, ADDRESSED);
     // The file name includes the signer, because a new registrar may send the same keys as the previous one.
     const path = join(folder, `${fleetId}-${bytesToHex(keysHash.subarray(0, 16))}-${signer.slice(2)}.sealed`);
     const from = { path, isAddressed: recipient !== undefined, expiry, hash: bytesToHex(keysHash) };

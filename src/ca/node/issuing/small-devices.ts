@@ -26,7 +26,6 @@ import {
   spentSerialToSign,
 } from "../../core/small-device.js";
 import { signedBySwarm } from "../../core/x509/x509-authority.js";
-import { expectAble } from "../compat/abilities.js";
 import { unlessRefused } from "../record/requesters.js";
 import { type JudgedAgentRequest, judgingState, noteRefusal } from "./agent-requests.js";
 import { isRefusal, isUntimely, refusalsIn, reliableError } from "./collecting.js";
@@ -105,7 +104,7 @@ function isCurrent(request: Uint8Array, now: number): boolean {
   return Math.abs(now - notBefore) <= CLOCK_SKEW_SECONDS;
 }
 
-/** @throws HttpError `serial-spent`, `too-few-validators`, `members-outdated`; the refusal of this member, or of f + 1 others */
+/** @throws HttpError `serial-spent`, `too-few-validators`; the refusal of this member, or of f + 1 others */
 async function coordinate(collection: Collection): Promise<Certificates> {
   const { options, signing, request } = collection;
   const signal = AbortSignal.timeout(SIGNING_MILLISECONDS);
@@ -114,7 +113,6 @@ async function coordinate(collection: Collection): Promise<Certificates> {
   } catch (error) {
     if (error === signal.reason) throw tooFewToSign(error);
     const codes = error instanceof GatherError ? refusalsIn(error).map(({ code }) => code) : [];
-    if (codes.includes("malformed")) await expectAble(signing, ["small-devices"], signal);
     if (codes.includes("host-names-changed")) options.learnNames(request.fresh.serial.index).catch(() => undefined);
     throw reliableError(error, signing.committee.quorum.f);
   }

@@ -12,10 +12,8 @@ import {
   type DevicePage,
   decodeDevicePages,
   type PageKind,
-  SERIALS,
 } from "../../core/names/device-page.js";
 import type { CalledRoute } from "../../../committee/node/published.js";
-import { serialsListing } from "../compat/record-listings.js";
 import { type UploadOptions, type Uploaded, batchUploads } from "./batch-uploads.js";
 import type { RuleStore } from "./rule-store.js";
 
@@ -51,7 +49,6 @@ export function hostNameRoutes({ book, pages, projection, limited }: HostNameRou
       },
     },
     ...[...pages].map(([{ path }, ofKind]) => pageRoute(path, ofKind, { projection, limited })),
-    serialsListing(pages.get(SERIALS)),
   ];
 }
 

@@ -9,7 +9,7 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { CertificateClaims } from "../../../committee/core/succession.js";
 import { certificateOf } from "../../record/entries.js";
 import type { Gap } from "../../record/gaps.js";
-import { isBare } from "../compat/bare-serials.js";
+import { isBare } from "./bare-serials.js";
 import { type CertificateLog, fingerprintOf } from "./certificate-log.js";
 
 /** Tolerance for the block time, from which a certificate's period follows, beyond that for clocks. */

@@ -5,7 +5,6 @@ import { randomInt } from "node:crypto";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { ifSupported } from "../../../base/compat/peer.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { expectAscending } from "../../../base/encoding/reader.js";
 import { Pace } from "../../../base/runtime/pace.js";
@@ -24,6 +23,7 @@ import {
   encodeFetchRequest,
   encodeListingRequest,
 } from "../../core/replication.js";
+import { RecordStore } from "./record-store.js";
 import type { ReplicatedStore } from "./replicated-store.js";
 import { TableStore } from "./table-store.js";
 
@@ -90,14 +90,14 @@ export class Intake {
 
 /**
  * Resolves when every valid record that the summary covers is on disk. A kind that fails does not keep the others back.
- * @param account of the other validator. Without it, no progress is remembered, and all kinds are compared by groups.
+ * @param account of the other validator, under which the progress is remembered
  * @throws the first error of a request or of `Intake`
  */
 export async function readRecords(
   ask: Ask,
   { kinds }: RecordSummary,
   intakes: readonly Intake[],
-  account?: string,
+  account: string,
 ): Promise<void> {
   const errors: unknown[] = [];
   let lacksTable = false;
@@ -108,9 +108,8 @@ export async function readRecords(
     const inTime: Ask = (path, body) => (deadline.aborted ? Promise.reject(deadline.reason) : ask(path, body));
     const { store } = intake;
     try {
-      const hasChanges = store instanceof TableStore && account !== undefined;
-      const reading = hasChanges ? readChanges(inTime, intake, store, account, theirs.digest, lacksTable) : undefined;
-      if (!(reading && (await ifSupported("record-changes", reading)))) await readGroups(inTime, intake);
+      if (store instanceof TableStore) await readChanges(inTime, intake, store, account, theirs.digest, lacksTable);
+      else if (store instanceof RecordStore) await readGroups(inTime, intake, store);
     } catch (error) {
       errors.push(error);
       lacksTable ||= store instanceof TableStore;
@@ -134,7 +133,7 @@ async function readChanges(
   account: string,
   latest: Uint8Array,
   isRepeated: boolean,
-): Promise<true> {
+): Promise<void> {
   const { entriesPerPage } = REPLICATION_LIMITS;
   const before = store.progressAt(account);
   let { read, listed, unsettled } = before;
@@ -166,11 +165,9 @@ async function readChanges(
     await intake.waste(PAGE_MILLISECONDS);
     if (++inVain === UNSETTLED_PAGES.inVain) break;
   }
-  return true;
 }
 
-async function readGroups(ask: Ask, intake: Intake): Promise<void> {
-  const { store } = intake;
+async function readGroups(ask: Ask, intake: Intake, store: RecordStore<unknown>): Promise<void> {
   let after: Uint8Array | null = null;
   do {
     const digests = Buffer.concat(await new Pace("urgent").collect(groupDigestsOf(store)));
@@ -188,7 +185,7 @@ async function readGroups(ask: Ask, intake: Intake): Promise<void> {
   await store.flush();
 }
 
-function* groupDigestsOf(store: ReplicatedStore<unknown>): Iterable<Uint8Array> {
+function* groupDigestsOf(store: RecordStore<unknown>): Iterable<Uint8Array> {
   for (let number = 0; number < GROUP_COUNT; number++) yield store.groupDigest(number);
 }
 

@@ -7,7 +7,7 @@ import { makeFolder, readIfPresent, syncFolder, writeAtomically } from "../../..
 import { restoredAt } from "../../../base/runtime/data-folder.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { SUSPECT_SUFFIX, SqliteStore, isDamage } from "../../../base/runtime/sqlite-store.js";
-import { hasContent } from "../compat/issued-journal.js";
+import { hasContent } from "../issuing/journal-migration.js";
 import { newCarriedFolder } from "./carrying.js";
 
 /** `table-store.ts` explains both tables. */

@@ -54,7 +54,7 @@ export function filePerRecord(folder: string, suffix: string): RecordFiles {
 }
 
 /** Splits a CBOR array of flat records. @throws Refusal `malformed` */
-export function splitRecordList(encoded: Uint8Array, maximumLength: number): Uint8Array[] {
+function splitRecordList(encoded: Uint8Array, maximumLength: number): Uint8Array[] {
   const value = decodeCbor(encoded, "records", { maximumLength, maximumDepth: 3 });
   // Bound the count by the size: each record contains at least a 64-byte signature.
   return list((item) => encodeCbor(item), 0, Math.ceil(maximumLength / 64))(value, "records");

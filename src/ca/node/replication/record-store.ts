@@ -66,10 +66,15 @@ export class RecordStore<T> extends ReplicatedStore<T> {
     return () => this.#listeners.delete(listener);
   }
 
+  /** Returns the digest of a group's ids and precedences. */
   groupDigest(number: number): Uint8Array {
     return this.#sorted(number).digest;
   }
 
+  /**
+   * Lists a group in the order of its ids, with undefined for a record that has ended or lost its authority.
+   * @param after an id, or the empty string
+   */
   *listGroup(number: number, after: string, now: number): Iterable<ListingEntry | undefined> {
     for (const { id } of this.#sorted(number).entries.filter((entry) => entry.id > after)) {
       const found = this.findId(id);

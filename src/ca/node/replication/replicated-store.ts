@@ -11,7 +11,7 @@ import { Pace } from "../../../base/runtime/pace.js";
 import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../../base/statements/errors.js";
-import { ID_LENGTH, type ListingEntry, type Precedence, takesPrecedence } from "../../core/replication.js";
+import { ID_LENGTH, type Precedence, takesPrecedence } from "../../core/replication.js";
 
 /** A kind of record supplies its key, its check and its merge rule. */
 export interface RecordKind<T> {
@@ -118,15 +118,6 @@ export abstract class ReplicatedStore<T> {
 
   /** Returns the value for the summary, which changes with the records. */
   abstract digest(): Uint8Array;
-
-  /** Returns the digest of a group's ids and precedences. */
-  abstract groupDigest(number: number): Uint8Array;
-
-  /**
-   * Lists a group in the order of its ids, with undefined for a record that has ended or lost its authority.
-   * @param after an id, or the empty string
-   */
-  abstract listGroup(number: number, after: string, now: number): Iterable<ListingEntry | undefined>;
 
   /**
    * Reads the unverified records of this kind in a copy of a validator's folder, some at a time. Yields undefined for a

@@ -179,7 +179,6 @@ export class Replication {
     const common = {
       peers,
       stores: this.#stores,
-      projection,
       term: this.#term,
       isUrgent,
       onRead,

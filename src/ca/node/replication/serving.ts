@@ -22,6 +22,7 @@ import {
   encodeRecordListing,
   encodeRecordSummary,
 } from "../../core/replication.js";
+import { RecordStore } from "./record-store.js";
 import { type ReplicatedStore, groupOf } from "./replicated-store.js";
 import { TableStore } from "./table-store.js";
 
@@ -51,7 +52,10 @@ export function replicationRoutes(
       bodyBytes,
       async handle({ body }) {
         const request = decodeListingRequest(body);
-        return { body: encodeRecordListing(await listingOf(storeOf(request.kind), request, nowSeconds())) };
+        const store = storeOf(request.kind);
+        if (!(store instanceof RecordStore))
+          throw malformed("kind", `is ${request.kind}, which is listed only by position`);
+        return { body: encodeRecordListing(await listingOf(store, request, nowSeconds())) };
       },
     },
     {
@@ -82,7 +86,7 @@ export function replicationRoutes(
  * whose digest differs from the reader's are listed.
  */
 async function listingOf(
-  store: ReplicatedStore<unknown>,
+  store: RecordStore<unknown>,
   { digests, after }: ListingRequest,
   now: number,
 ): Promise<ListingEntry[]> {

@@ -2,8 +2,6 @@
  * Schedules the fetching of records from one other validator during a term, and tracks the results. One pass over that
  * validator's records is called a reading.
  */
-import { ifSupported } from "../../../base/compat/peer.js";
-import type { Projection } from "../../../ledger/projection.js";
 import { type Clock, pause, seconds } from "../../../base/runtime/clock.js";
 import type { Logger } from "../../../base/runtime/log.js";
 import { backoff } from "../../../base/runtime/retry.js";
@@ -11,7 +9,6 @@ import { SwarmkeepError } from "../../../base/statements/errors.js";
 import type { Peers } from "../../../committee/node/published.js";
 import { CA_PATH } from "../../core/paths.js";
 import { REPLICATION_LIMITS, type RecordSummary, decodeRecordSummary } from "../../core/replication.js";
-import { OLDER_ANSWER_BYTES, OlderValidator, assumedSummary } from "../compat/older-validator.js";
 import { type Ask, Intake, readRecords } from "./reading.js";
 import type { ReplicatedStore } from "./replicated-store.js";
 
@@ -32,7 +29,6 @@ export interface SourceOptions {
   /** The validator's number in `peers`. */
   readonly seat: number;
   readonly stores: readonly ReplicatedStore<unknown>[];
-  readonly projection: Pick<Projection, "fleets">;
   /** The number of the term that the reader follows. */
   readonly term: number;
   /** Milliseconds between complete readings; Infinity if one is enough. */
@@ -57,14 +53,12 @@ export class Source {
   readonly #options: SourceOptions;
   /** The intakes of the initial sync: the last reading that began before any had succeeded. */
   #firstIntakes: readonly Intake[] | undefined;
-  readonly #older: OlderValidator;
   /** Aborted to end the pause before the next reading. */
   #wake = new AbortController();
   #requested: { readonly done: Promise<void>; readonly resolve: () => void } | undefined;
 
   constructor(options: SourceOptions) {
     this.#options = options;
-    this.#older = new OlderValidator(options.projection);
     options.signal.addEventListener("abort", () => this.#wake.abort(), { once: true });
   }
 
@@ -132,27 +126,20 @@ export class Source {
     const free = this.#firstIntakes === undefined ? MILLISECONDS.firstWaste : MILLISECONDS.laterWaste;
     const intakes = stores.map((store) => new Intake(store, () => seconds(clock), rest, free));
     if (this.summary === undefined) this.#firstIntakes = intakes;
-    const ask = this.#askWithin(REPLICATION_LIMITS.answerBytes);
-    const summary = await ifSupported("replication", ask(CA_PATH.replicationSummary).then(decodeRecordSummary));
-    if (summary === undefined) {
-      const isWhole = await this.#older.read(this.#askWithin(OLDER_ANSWER_BYTES), intakes);
-      this.summary = assumedSummary(term);
-      return isWhole && intakes.every(({ isClean }) => isClean);
-    }
-    await readRecords(ask, summary, intakes, this.#options.account);
+    const summary = decodeRecordSummary(await this.#ask(CA_PATH.replicationSummary));
+    await readRecords(this.#ask, summary, intakes, this.#options.account);
     // A validator that still follows an earlier term may acknowledge further records for that term.
     if (summary.term < term) return false;
     this.summary = summary;
     return !summary.isRestored && intakes.every(({ isClean }) => isClean);
   }
 
-  #askWithin(maximumAnswerBytes: number): Ask {
+  readonly #ask: Ask = async (path, body) => {
     const { peers, seat, signal } = this.#options;
-    return async (path, body) => {
-      signal.throwIfAborted();
-      return body === undefined
-        ? peers.get(seat, path, { signal, maximumAnswerBytes })
-        : peers.post(seat, path, body, signal, { maximumAnswerBytes, timeoutMilliseconds: MILLISECONDS.request });
-    };
-  }
+    const maximumAnswerBytes = REPLICATION_LIMITS.answerBytes;
+    signal.throwIfAborted();
+    return body === undefined
+      ? peers.get(seat, path, { signal, maximumAnswerBytes })
+      : peers.post(seat, path, body, signal, { maximumAnswerBytes, timeoutMilliseconds: MILLISECONDS.request });
+  };
 }

@@ -25,10 +25,10 @@ import {
   type RecordChanges,
   takesPrecedence,
 } from "../../core/replication.js";
-import { filesIn, migrateFiles } from "../compat/record-folder.js";
+import { filesIn, migrateFiles } from "./file-migration.js";
 import type { RecordDatabase } from "./record-database.js";
 import { SLICE, readLeniently, readWhole } from "./record-files.js";
-import { type RecordKind, ReplicatedStore, type Stored, groupOf, idOf, shortHash } from "./replicated-store.js";
+import { type RecordKind, ReplicatedStore, type Stored, idOf } from "./replicated-store.js";
 
 const ROW_BYTES = 6;
 const RUN_BYTES = ID_LENGTH - ROW_BYTES;
@@ -73,8 +73,6 @@ export class TableStore<T> extends ReplicatedStore<T> {
   readonly #table: string;
   readonly #suffix: string;
   readonly #run = randomBytes(RUN_BYTES);
-  /** Computed on demand, since only validators without `record-changes` compare these kinds by groups. */
-  readonly #groupDigests = new Map<number, Uint8Array>();
 
   /** @param suffix of the files beside the database in which earlier versions kept the records */
   constructor(kind: TableKind<T>, database: RecordDatabase, suffix: string) {
@@ -183,28 +181,6 @@ export class TableStore<T> extends ReplicatedStore<T> {
     await this.#database.store.write(() => insert.run(this.kind.name, account, read, listed, Buffer.concat(unsettled)));
   }
 
-  groupDigest(number: number): Uint8Array {
-    const known = this.#groupDigests.get(number);
-    if (known !== undefined) return known;
-    const { lines } = this.#sql(
-      `SELECT group_concat(lower(hex(id)) || ' ' || first || ' ' || second || char(10), '')
-      AS lines FROM (SELECT id, first, second FROM $ WHERE id > ? AND id <= ? ORDER BY id)`,
-    ).get(Uint8Array.of(number), lastIdOf(number)) as { lines: string | null };
-    const digest = shortHash(lines ?? "");
-    this.#groupDigests.set(number, digest);
-    return digest;
-  }
-
-  *listGroup(number: number, after: string, now: number): Iterable<ListingEntry | undefined> {
-    const sql = `SELECT ${LISTED} FROM $ WHERE id > ? AND id <= ? ORDER BY id LIMIT ${SLICE.records}`;
-    let last: Uint8Array | undefined = groupOf(after) === number ? hexToBytes(after) : Uint8Array.of(number);
-    while (last !== undefined) {
-      const rows = this.#sql(sql).all(last, lastIdOf(number)) as ListedRow[];
-      yield* this.#entriesOf(rows, now);
-      last = rows[SLICE.records - 1]?.id;
-    }
-  }
-
   async *readCopy(folder: string): AsyncIterable<readonly Uint8Array[] | undefined> {
     const inner = join(folder, basename(dirname(this.#database.path)));
     const path = join(inner, basename(this.#database.path));
@@ -268,13 +244,11 @@ export class TableStore<T> extends ReplicatedStore<T> {
     if (own !== undefined) this.#delete(own.row, this.#storedAt(own.row));
     const insert = this.#sql("INSERT INTO $ (id, first, second, due, encoded) VALUES (?, ?, ?, ?, ?)");
     insert.run(hexToBytes(id), ...precedence, this.kind.dueAt(record), encoded);
-    this.#groupDigests.delete(groupOf(id));
     this.kind.inserted?.(this.inserted, record, own !== undefined);
   }
 
-  #delete(row: number, { id, record }: Stored<T>): void {
+  #delete(row: number, { record }: Stored<T>): void {
     this.#sql("DELETE FROM $ WHERE row = ?").run(row);
-    this.#groupDigests.delete(groupOf(id));
     this.kind.deleted?.(row, record);
   }
 
@@ -322,8 +296,6 @@ export class TableStore<T> extends ReplicatedStore<T> {
     return this.#database.store.statement(sql.replaceAll("$", this.#table));
   }
 }
-
-const lastIdOf = (group: number): Uint8Array => new Uint8Array(ID_LENGTH).fill(0xff).fill(group, 0, 1);
 
 /** Returns the numbers of the first rows, until their records have the bytes of a slice. */
 function firstSlice(rows: readonly unknown[]): number[] {

@@ -298,7 +298,7 @@ export class FrostObjects {
     return this.#obtain("authority", headNumber, signal, () => this.#hasAuthority());
   }
 
-  /** Never rejects, since members with earlier programs sign no link, and the mesh works without one. */
+  /** Never rejects, since the mesh works without a link. */
   async #signLink(headNumber: number, signal: AbortSignal): Promise<void> {
     const wanted = this.#link();
     if (wanted === undefined || this.#isLinkUnsafe()) return;

@@ -30,7 +30,7 @@ const SETS = { own: 8, ofSeat: 2 } as const;
 /** The records of a list, ascending by serial. */
 export interface Listed {
   readonly records: readonly RevokedCertificate[];
-  /** Undefined if there are no records, so that members on older versions can sign the CRL too. */
+  /** Undefined if there are no records. */
   readonly digest: Uint8Array | undefined;
 }
 

@@ -17,7 +17,6 @@ import {
   encodeRevokedCertificate,
   revocationToSign,
 } from "../../core/revoked-certificates.js";
-import { revokedListing } from "../compat/record-listings.js";
 import { listFile } from "../replication/record-files.js";
 import { RecordStore } from "../replication/record-store.js";
 import { type RecordKind, isDamaged, lowestFirst } from "../replication/replicated-store.js";
@@ -146,14 +145,12 @@ export class RevokedStore {
       .map(({ record }) => record));
   }
 
-  /** The routes that list and accept revoked certificates. */
+  /** The route that accepts revoked certificates. */
   get routes(): CalledRoute[] {
-    const path = CA_PATH.revokedCertificates;
     return [
-      revokedListing(() => this.#sorted()),
       {
         method: "POST",
-        path,
+        path: CA_PATH.revokedCertificates,
         bodyBytes: RECORD_BYTES,
         handle: async ({ body }) => {
           const records = decodeRevokedCertificates(body);

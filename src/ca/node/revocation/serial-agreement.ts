@@ -6,7 +6,6 @@
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { lacks } from "../../../base/compat/peer.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import { seconds } from "../../../base/runtime/clock.js";
@@ -140,7 +139,7 @@ export class SerialAgreement {
     throw refused(
       "list-inflated",
       `the proposal for list ${this.head.number} has far more than the ${needed} entries that the members' reports require`,
-      "Upgrade the proposing validator, and check that it reaches all members. Another member collects the list meanwhile.",
+      "Check that the proposing validator reaches all members. Another member collects the list meanwhile.",
     );
   }
 
@@ -193,7 +192,6 @@ export class SerialAgreement {
     const { peers, signer, committee } = this.#options;
     const { t, f } = committee.quorum;
     const errors: unknown[] = [];
-    const outdated = (): number => errors.filter((error) => lacks("crl-reports", error)).length;
     const open = new Map<number, Promise<number>>();
     for (const seat of [signer.seat, ...peers.seats]) {
       const asked = this.#ask(seat).catch((error: unknown) => errors.push(error));
@@ -204,16 +202,16 @@ export class SerialAgreement {
     }
     while (open.size > 0) {
       open.delete(await Promise.race(open.values()));
-      if (isShort && (outdated() > 0 || errors.some(isPending))) return undefined;
+      if (isShort && errors.some(isPending)) return undefined;
       if (this.#reports.size < t) continue;
       const all = [...this.#reports.values()].map(({ ordinals }) => ordinals);
       if (countDoubtful(all, { t, f }) <= TOLERATED_ENTRIES) return [...this.#reports.values()];
     }
     if (isShort) return undefined;
-    if (this.#reports.size + outdated() < t || (this.#isTermYoung() && errors.some(isPending))) {
+    if (this.#reports.size < t || (this.#isTermYoung() && errors.some(isPending))) {
       throw pending(`only ${this.#reports.size} members have reported their serials for list ${this.head.number}`);
     }
-    return this.#reports.size < t ? undefined : [...this.#reports.values()];
+    return [...this.#reports.values()];
   }
 
   async #ask(seat: number): Promise<void> {

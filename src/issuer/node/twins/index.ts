@@ -25,7 +25,6 @@ import type { TwinSource } from "./twin-source.js";
 import { waitingRoutes } from "./twin-waits.js";
 import type { Roots } from "../../../ca/node/root-news.js";
 import { announces } from "../../../base/compat/peer.js";
-import { areAble } from "../../../ca/node/compat/abilities.js";
 
 type OpenRoute = Omit<Route, "admit">;
 
@@ -64,14 +63,7 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
   const stop = new AbortController();
   host.atEnd(() => stop.abort(new Error("the validator stops")));
   const common = { ...member.issuing, ...parts, clock, log, signal: stop.signal };
-  // Any client may ask for twins, so the members are asked only until enough of them have been updated.
-  let updated: object | undefined;
-  const canShorten = async (): Promise<boolean> => {
-    const { signing } = member.term().expectOffice();
-    if (updated !== signing && (await areAble(signing, "issuer-end", stop.signal))) updated = signing;
-    return updated === signing;
-  };
-  const leaves = new LeafTwins({ ...common, canShorten });
+  const leaves = new LeafTwins(common);
   const twins = await ListFiles.open(folder.file("crl-twins"), parts.chain, clock);
   const lists = new ListTwins({ ...common, twins, peers: () => member.term().expectOffice().peers });
   parts.originals.onChange(() => lists.advance());

@@ -25,8 +25,6 @@ const RETRY_SECONDS = 30;
 
 export interface LeafTwinsOptions extends OriginalsOptions {
   readonly signing: Pick<IssuerSigning, "register" | "sign" | "usable">;
-  /** Returns whether enough members can end a twin with its issuer. */
-  readonly canShorten: () => Promise<boolean>;
   /** Aborted when the validator stops. */
   readonly signal: AbortSignal;
 }
@@ -126,7 +124,7 @@ export class LeafTwins {
     const { holder, x509, leaf } = original;
     const addresses = holder.kind === "device" ? leaf.names.ip.length > 0 : ofMember;
     const uriName = this.#originals.keepsUriName(original);
-    const isShort = mayBeShort && outlasts(original, issuer) && (await this.#options.canShorten());
+    const isShort = mayBeShort && outlasts(original, issuer);
     // The original's signature has been verified, so it can stand for the whole certificate in the cache key.
     const name = `${number} ${uriName} ${addresses} ${isShort} ${bytesToHex(x509.signature)}`;
     return this.#stored.remember(name, () => {

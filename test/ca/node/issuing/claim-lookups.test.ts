@@ -1,9 +1,8 @@
 /** Devices ask a new member for certificates while its copy of the claims makes no progress. */
 import { expect } from "chai";
 
-import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { END_OF_INDEXES, claimEntry } from "../../../../src/ca/record/entries.js";
-import { type HandoverRequest, decodeHandoverRequest } from "../../../../src/ca/record/pages.js";
+import { decodeHandoverRequest } from "../../../../src/ca/record/pages.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { PERIOD, RecordMesh, until } from "../record/record-mesh.js";
 
@@ -18,16 +17,13 @@ describe("lookups of claims during a handover", () => {
     for (const number of numbers) await mesh.at(number).issued.inherit(claims);
   }
 
-  async function handOver(atFirstMember: (request: HandoverRequest) => void = () => undefined): Promise<void> {
+  async function handOver(): Promise<void> {
     for (const number of [1, 2, 3, 4]) {
       const { answer } = mesh.at(number);
       mesh.at(number).answer = async (path, body, reader) => {
         const request = decodeHandoverRequest(body);
         if (request.to === END_OF_INDEXES) return new Promise(() => undefined);
-        if (number === 1) {
-          asked.push(request.only ?? [request.from]);
-          atFirstMember(request);
-        }
+        if (number === 1) asked.push(request.only ?? [request.from]);
         return answer(path, body, reader);
       };
     }
@@ -59,15 +55,5 @@ describe("lookups of claims during a handover", () => {
     await handOver();
     expect(await nextSerials(3, 5, 9)).to.deep.equal([3, 3_000, 9]);
     expect(asked).to.deep.equal([[3, 5, 9], [5], [9]]);
-  });
-
-  it("ask a member of an earlier version for one device at a time", async () => {
-    await claim([1, 2], 5, 5);
-    await handOver(({ withGaps }) => {
-      if (withGaps === undefined) return;
-      throw new RemoteError("too many items", { status: 400, kind: "refused", code: "malformed", advice: "Send 5." });
-    });
-    expect([await nextSerials(1, 3), await nextSerials(5, 9)].flat()).to.deep.equal([1, 3, 5, 9]);
-    expect(asked).to.deep.equal([[1, 3], [1], [3], [5], [9]]);
   });
 });

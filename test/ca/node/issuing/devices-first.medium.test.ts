@@ -1,7 +1,6 @@
 /** A handover while devices ask. Time passes only while a member waits, so each delay is exact. */
 import { expect } from "chai";
 
-import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { ownTurn } from "../../../../src/base/runtime/pace.js";
 import { MEMBER_SERIALS } from "../../../../src/ca/node/issuing/issued-store.js";
 import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js";
@@ -166,16 +165,11 @@ describe("a page of a day's certificates", () => {
 describe("a request that names devices", () => {
   afterEach(removeScratchFolders);
 
-  it("gets only their entries, in pages, and all entries from a member of an earlier version", async () => {
+  it("gets only their entries, in pages", async () => {
     const mesh = await RecordMesh.found(5);
     const many = Array.from({ length: 2_100 }, (_, k) => entryOfFacts(8, factsOf(8, k)));
     const entries = [...[2, 3, 4, 9].map((index) => entryOfFacts(index, factsOf(index, 0))), ...many];
     for (const number of [1, 2]) await mesh.at(number).issued.certificates.store(entries);
-    const { answer } = mesh.at(2);
-    mesh.at(2).answer = async (path, body, reader) => {
-      if (decodeHandoverRequest(body).withGaps === undefined) return answer(path, body, reader);
-      throw new RemoteError("too many items", { status: 400, kind: "refused", code: "malformed", advice: "Send 5." });
-    };
     mesh.at(3).answer = mesh.at(4).answer = silent;
     await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
     const { inheritance } = mesh.at(5);
@@ -187,7 +181,6 @@ describe("a request that names devices", () => {
     expect(await read(1, { from: 2, to: 10, only: [2, 4, 5, 8, 9] })).to.deep.equal([[2, 4], 2, 8]);
     expect(await read(1, { from: 8, to: 10, only: [8, 9] })).to.deep.equal([[8], 2_100, 9]);
     expect(await read(1, { from: 9, to: 10, only: [9] })).to.deep.equal([[9], 1, 10]);
-    expect(await read(2, { from: 2, to: 5, only: [2, 4] })).to.deep.equal([[2, 3, 4], 3, 5]);
   });
 
   it("waits for its turn of the event loop, unless it is for the claims of a few", async () => {

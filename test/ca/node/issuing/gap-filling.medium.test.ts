@@ -1,7 +1,6 @@
 /** Members 3 and 4 sign in two terms, and are switched off when members 5 and 6 replace them. */
 import { expect } from "chai";
 
-import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { MAXIMUM_DISPUTED } from "../../../../src/ca/node/issuing/copy-gaps.js";
 import { FILLING_MILLISECONDS } from "../../../../src/ca/node/issuing/gap-filling.js";
 import { decodeCrl } from "../../../../src/ca/core/x509/x509-crl.js";
@@ -164,20 +163,6 @@ describe("a gap in the record of certificates", () => {
     await mesh.rotate([5, 6, 7, 8]);
     await mesh.settled([5, 6, 7, 8]);
     expectGaps([5, 6, 7, 8]);
-  });
-
-  it("has no start for a reader of version 0.4.0, or if the answering members run that version", async () => {
-    for (const number of [1, 2]) {
-      mesh.at(number).answer = async (path, body, reader) => {
-        if (decodeHandoverRequest(body).withGaps === undefined)
-          return answers[number - 1]?.(path, body, reader) as never;
-        throw new RemoteError("6 items", { status: 400, kind: "refused", code: "malformed", advice: "Send 5." });
-      };
-    }
-    await rotate([5, 6, 7, 8]);
-    expectGaps([5, 6, 7, 8], [0, GAP[1]]);
-    const { items, begins } = await mesh.record().certificatesOf(SMALL);
-    expect([items.length, begins]).to.deep.equal([1, GAP[1]]);
   });
 });
 

@@ -1,17 +1,11 @@
-/** Claims that a committee takes over from earlier ones, of this version and of older versions. */
+/** Claims that a committee takes over from earlier ones. */
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import type { IssuedRecord } from "../../../../src/ca/core/claims.js";
-import {
-  MAXIMUM_SERIALS,
-  decodeSerialsAnswer,
-  decodeSerialsRequest,
-  encodeSerialsAnswer,
-  encodeSerialsRequest,
-} from "../../../../src/ca/core/compat/issued-serials.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { MAXIMUM_RELAYED } from "../../../../src/ca/node/issuing/handover.js";
 import { MEMBER_SERIALS } from "../../../../src/ca/node/issuing/issued-store.js";
@@ -23,10 +17,10 @@ import {
   certificateEntry,
   certificateOf,
   deviceOf,
+  isHearsay,
   isMark,
   claimEntry,
   claimOf,
-  hexOf,
   refusalEntry,
 } from "../../../../src/ca/record/entries.js";
 import { decodeHandoverRequest, encodeHandoverRequest, encodeRecordPage } from "../../../../src/ca/record/pages.js";
@@ -55,19 +49,11 @@ const record = (index: number, period = PERIOD): IssuedRecord => ({
 const devicesAt = ({ issued }: Member): number[] => issued.after("", 100_000, 0).map((entry) => claimOf(entry).index);
 const many = (count: number): IssuedRecord[] => Array.from({ length: count }, (_, index) => record(index));
 
-/** Answers like a member of an older version: only the whole report, in order of arrival. */
-function released(records: readonly IssuedRecord[], known: string | null = "1/1/1"): Member["answer"] {
-  return async (path, body) => {
-    if (path !== CA_PATH.counters) throw notFound();
-    const { offset } = decodeSerialsRequest(body);
-    const page = records.slice(offset, offset + MAXIMUM_SERIALS);
-    return encodeSerialsAnswer({
-      records: page,
-      next: page.length < MAXIMUM_SERIALS ? null : offset + page.length,
-      known,
-    });
-  };
-}
+/** Answers 404 for records, and any other request with an empty report of serials in the form of Swarmkeep 0.2.0. */
+const posingWithoutRecord: Member["answer"] = async (path) => {
+  if (path === CA_PATH.records) throw notFound();
+  return encodeCbor([[], null, "1/1/1"]);
+};
 
 /** Lets the time for which absent members are waited for pass, again and again. */
 const patiently = (mesh: RecordMesh, isDone: () => boolean): Promise<void> =>
@@ -299,61 +285,28 @@ describe("counters taken over by a committee", () => {
     expect(added).to.equal(MAXIMUM_RELAYED);
   });
 
-  it("inherits serials without their details from members of an older version", async () => {
-    const mesh = await RecordMesh.found(8);
-    const records = many(MAXIMUM_SERIALS + 10).toReversed();
-    const short = records.filter(({ index }) => index % 1_000 === 0);
-    mesh.at(1).answer = released(records);
-    mesh.at(2).answer = released([...short, record(20_000), record(20_000)]);
-    mesh.at(3).answer = mesh.at(4).answer = released([]);
-    await mesh.rotate([5, 6, 7, 8], [8]);
-    await mesh.settled([5, 6, 7]);
-    expect(devicesAt(mesh.at(5))).to.deep.equal(short.map(({ index }) => index).toReversed());
-    const { items, begins } = await mesh.record().certificatesOf(1_000);
-    const serial = hexOf(factsOf(1_000, 0).serial);
-    expect(items).to.have.length(1);
-    expect(items[0]).to.include({ serial, way: "unknown", key: undefined, notBefore: PERIOD * PERIOD_SECONDS });
-    expect(begins).to.equal(PERIOD * PERIOD_SECONDS);
-    const tables = mesh.at(5).issued.store.statement("SELECT name FROM sqlite_schema WHERE name GLOB 'report*'").all();
-    expect(tables, "the reports are deleted").to.deep.equal([]);
-  });
-
-  it("are not read from a report that never ends", async () => {
+  it("include no certificate as signed by fewer than t members because one poses as a version without a record", async () => {
     const mesh = await RecordMesh.found(5);
-    await mesh.sign([1, 2, 3], 7);
-    const offsets = new Set<number>();
-    mesh.at(4).answer = async (path, body) => {
-      if (path !== CA_PATH.counters) throw notFound();
-      offsets.add(decodeSerialsRequest(body).offset);
-      return encodeSerialsAnswer({ records: [record(1)], next: 1, known: "1/1/1" });
-    };
-    await mesh.rotate([5, 1, 2, 3]);
+    await mesh.sign([1, 2], 7);
+    await mesh.sign([1, 2, 3], 8);
+    mesh.at(4).answer = posingWithoutRecord;
+    await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
     await mesh.settled([5], true);
-    expect([devicesAt(mesh.at(5)), [...offsets]]).to.deep.equal([[7], [0]]);
+    const isVouchedFor = (index: number) => !mesh.at(5).issued.certificates.ofDevice(index).some(isHearsay);
+    expect(devicesAt(mesh.at(5))).to.deep.equal([7, 8]);
+    expect([7, 8].map(isVouchedFor)).to.deep.equal([false, true]);
   });
 
-  it("sends current claims to each member of an older version in that version's pages", async () => {
-    const mesh = await RecordMesh.found();
-    const { issued, inheritance } = mesh.at(4);
-    const records = many(MAXIMUM_SERIALS + 100);
-    await issued.inherit([record(0, PERIOD - 1), ...records].map(claimEntry));
-    const read = (reader: string, offset: number) =>
-      decodeSerialsAnswer(inheritance.answer(encodeSerialsRequest({ ceremony: 2, offset }), reader));
-    expect(() => read("a", 0))
-      .to.throw()
-      .with.property("code", "statement-unknown");
-    await mesh.rotate([1, 2, 3, 4], [1, 2, 3, 4]);
-    const first = read("a", 0);
-    expect(first).to.include({ next: MAXIMUM_SERIALS, known: "1/1/1" });
-    expect(() => read("b", MAXIMUM_SERIALS))
-      .to.throw()
-      .with.property("code", "report-over");
-    const last = read("a", MAXIMUM_SERIALS);
-    expect(last.next).to.equal(null);
-    expect([...first.records, ...last.records].map(claimEntry).join()).to.equal(records.map(claimEntry).join());
-    expect(() => read("a", MAXIMUM_SERIALS))
-      .to.throw()
-      .with.property("code", "report-over");
+  it("stay unknown if the member that would complete n - f reports poses as a version without a record", async () => {
+    const mesh = await RecordMesh.found(5);
+    await mesh.sign([1, 3, 4], 7);
+    [mesh.at(3).answer, mesh.at(4).answer] = [down, posingWithoutRecord];
+    await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
+    await until(() => mesh.at(5).inheritance.previousRecords !== undefined);
+    let code: string | undefined;
+    void codeOf(mesh.at(5).inheritance.learn({ index: 7, period: PERIOD })).then((result) => (code = result));
+    await mesh.passUntil(100, () => code !== undefined);
+    expect(code).to.equal("counters-pending");
   });
 
   it("are shown to any validator, but certificates and refusals only to members", async () => {

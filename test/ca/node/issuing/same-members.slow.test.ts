@@ -127,7 +127,7 @@ describe("a handover to the same members", () => {
     await lose(mesh, 1, 7);
     refuseDigests(mesh);
     skip(mesh, CHECK_SECONDS);
-    await handOver(mesh);
+    await handOver(mesh, ALL, true);
     expect(has(mesh, 1, entryOf(7))).to.equal(true);
   });
 
@@ -206,6 +206,12 @@ describe("a handover to the same members", () => {
     expect(mesh.at(5).issued.nextSerial(7, Math.floor(NOW / 3_600))).to.equal(1);
   });
 
+  it("copies nothing because one member poses as a version without digests", async () => {
+    const mesh = await agedMesh();
+    refuseDigests(mesh);
+    expect((await handOver(mesh, ALL, true))[0]).to.deep.equal(NOTHING);
+  });
+
   const FULL_COPIES: Record<string, (mesh: RecordMesh) => unknown> = {
     "a restore": async (mesh) => {
       await writeFile(join(mesh.at(1).folder, "restored.json"), JSON.stringify({ restoredAt: NOW + 500 }));
@@ -216,7 +222,6 @@ describe("a handover to the same members", () => {
     "another process in its seat": (mesh) => Object.defineProperty(mesh.at(1).status, "isDisputed", { value: true }),
     "a recovery": (mesh) => mesh.recoveries.add(2n),
     "new keys": (mesh) => (mesh.generation = 2n),
-    "a member of a version without digests": refuseDigests,
   };
   for (const [cause, prepare] of Object.entries(FULL_COPIES)) {
     it(`copies everything after ${cause}`, async () => {

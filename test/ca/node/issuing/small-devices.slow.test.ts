@@ -1,7 +1,6 @@
 /** Joins and renewals of a small device, beside a dishonest member and a hostile wire (docs/protocol/small-devices.md). */
 import { expect } from "chai";
 
-import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { toHex0x } from "../../../../src/base/encoding/hex.js";
 import { createCrossCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
 import { deviceName, meshLabel } from "../../../../src/base/encoding/x509/x509-names.js";
@@ -208,15 +207,9 @@ describe("members that serve a small device", () => {
       expect(await codeOf(mesh.at(1).call(CA_PATH.renew, request))).to.equal("renew-directly");
     });
 
-    it("sign beside f members of an older version, and name the cause if there are more", async () => {
-      const older = (seats: number[]) => (call: Call) => {
-        if (!seats.includes(call.to)) return call.answer();
-        if (call.path === CA_PATH.abilities) return Promise.resolve(encodeCbor(["own-names"]));
-        return Promise.reject(refused("malformed", "frostCommit.kind is 13", "Check it."));
-      };
-      mesh.network = older([2, 3]);
-      expect(await codeOf(device.ask(1))).to.equal("members-outdated");
-      mesh.network = older([2]);
+    it("sign beside f members that do not know the request", async () => {
+      mesh.network = (call) =>
+        call.to === 2 ? Promise.reject(refused("malformed", "frostCommit.kind is 13", "Check it.")) : call.answer();
       expect((await device.obtain([1])).k).to.equal(0);
     });
 
@@ -521,6 +514,15 @@ describe("members that serve a small device", () => {
       await device.obtain();
       stolen.counter = device.counter;
       for (const seat of SEATS) expect(await codeOf(stolen.ask(seat))).to.equal("code-used");
+    });
+
+    it("record no unsigned use although a member poses as a version without signed ones", async () => {
+      const absent = refused("not-found", "there is no such route", "Check the path.");
+      mesh.network = (call) => (call.to === 2 ? Promise.reject(absent) : call.answer());
+      await forgeUse(hashOfKey(thief.key));
+      expect((await device.obtain([1])).k).to.equal(0);
+      const kinds = mesh.members.flatMap(({ published }) => published.map(([kind]) => kind));
+      expect([...new Set(kinds)]).to.deep.equal(["signed-uses"]);
     });
 
     it("keep the code for the device although a member forges its use", async () => {

@@ -12,7 +12,6 @@ import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { JOIN_METHOD } from "../../../../src/base/statements/cose.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { firstKeptPeriod } from "../../../../src/ca/core/issuance-rules.js";
-import { abilitiesRoute } from "../../../../src/ca/node/compat/abilities.js";
 import { agentIssuing } from "../../../../src/ca/node/device-routes.js";
 import { relayedRoutes, relayedTopics } from "../../../../src/ca/node/issuing/coordinating.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
@@ -184,12 +183,7 @@ export class SmallMesh {
       clock: systemClock,
       log: silentLogger,
     };
-    const routes = [
-      ...relayedRoutes(options),
-      ...memberRoutes(host as never, {} as never),
-      signedRoute(issued),
-      abilitiesRoute,
-    ];
+    const routes = [...relayedRoutes(options), ...memberRoutes(host as never, {} as never), signedRoute(issued)];
     const published: PublishedUse[] = [];
     const uses = Object.fromEntries(stores.map((store) => [store.kind.name, store])) as Member["uses"];
     for (const kind of USE_KINDS) {

@@ -13,7 +13,6 @@ import { quorumOf } from "../../../../src/base/statements/quorum.js";
 import { firstKeptPeriod } from "../../../../src/ca/core/issuance-rules.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { memberCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
-import { abilitiesRoute } from "../../../../src/ca/node/compat/abilities.js";
 import { neededAuthority } from "../../../../src/ca/node/issuing/authority.js";
 import { Inheritance } from "../../../../src/ca/node/issuing/inheritance.js";
 import { signedRoute } from "../../../../src/ca/node/issuing/late-repeats.js";
@@ -48,7 +47,7 @@ export class IssuingMesh extends RecordMesh {
   protected override furtherParts(number: number, { issued, connect }: BasicParts): FurtherParts {
     const common = { ...this.world.issuing, issued, account: accountOf(number), clock: this.clock, log: silentLogger };
     const [path, timeOf] = [join(this.pathOf(number), "inherited"), async (block: number) => this.ledger.timeOf(block)];
-    const inheritance = new Inheritance({ ...common, connect, timeOf, meshId, path, certificateMilliseconds: () => 0 });
+    const inheritance = new Inheritance({ ...common, connect, timeOf, path, certificateMilliseconds: () => 0 });
     this.#inheritances.set(number, inheritance);
     const handover: CalledRoute = {
       method: "POST",
@@ -59,7 +58,7 @@ export class IssuingMesh extends RecordMesh {
     const record = recordRoute({ ...common, inheritance, separator: context.separators.fleets });
     return {
       issuing: { inheritance, devices: new TokenBuckets({ perSecond: 1, burst: 16 }) },
-      routes: [abilitiesRoute, handover, record, signedRoute(issued)],
+      routes: [handover, record, signedRoute(issued)],
     };
   }
 

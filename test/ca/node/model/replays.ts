@@ -100,7 +100,7 @@ function spentCredential(
 export async function forgeUses(run: Run): Promise<void> {
   const usesAt = (member: number) => run.mesh.running.get(member)?.uses;
   const request = requestIdentity(decodeCertificateRequest(OWN_REQUEST));
-  const uses = run.honest.flatMap((member) => usesAt(member) ?? []).flatMap(recordsOf);
+  const uses = (await Promise.all(run.honest.flatMap((member) => usesAt(member) ?? []).map(recordsOf))).flat();
   const forged = uses.map((use) => encodeCodeUse({ ...use, request, time: use.time - 1 }));
   const merged = await usesAt(run.dishonest)?.merge(forged, run.now);
   if (merged === undefined) throw new Error("validators have no store of used codes");

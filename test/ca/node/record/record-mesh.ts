@@ -171,7 +171,6 @@ export class RecordMesh {
     closedLater({ close: async () => (inheritance.close(), issued.close()) });
     const route = recordRoute({ ...common, inheritance, separator: SEPARATOR, nowSeconds: () => seconds(this.clock) });
     const answer: Answering = async (path, body, reader) => {
-      if (path === CA_PATH.counters) return inheritance.answer(body, reader);
       if (path === CA_PATH.records) return inheritance.answerRange(body, reader);
       return (await route.handle({ body, peer: { address: "127.0.0.1" } } as Exchange, { kind: "anyone" })).body;
     };

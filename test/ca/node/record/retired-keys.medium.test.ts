@@ -14,7 +14,7 @@ import { signDeviceRevocation } from "../../../../src/ca/core/revocation-request
 import { makeCertificateRequest } from "../../../../src/ca/core/x509/csr-proofs.js";
 import { deviceCertificateToSign } from "../../../../src/ca/core/x509/x509-leaf.js";
 import { coSignCandidacy } from "../../../../src/ca/node/candidacy.js";
-import { addBareSerials } from "../../../../src/ca/node/compat/bare-serials.js";
+import { addBareSerials } from "../../../../src/ca/node/record/bare-serials.js";
 import { judgeAgentRequest } from "../../../../src/ca/node/issuing/agent-requests.js";
 import { entryOfFacts } from "../../../../src/ca/node/record/certificate-log.js";
 import { expectRecorded } from "../../../../src/ca/node/record/retired-keys.js";

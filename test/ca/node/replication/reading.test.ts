@@ -47,13 +47,18 @@ describe("reading another validator's records", () => {
   async function read(source = honest): Promise<void> {
     answers = [];
     const ask: Ask = (path, body) => source(path, body).then((answer) => (answers.push(answer.length), answer));
-    await readRecords(ask, messages.decodeRecordSummary(await honest(CA_PATH.replicationSummary)), [
-      new Intake(
-        own,
-        () => 0,
-        async () => undefined,
-      ),
-    ]);
+    await readRecords(
+      ask,
+      messages.decodeRecordSummary(await honest(CA_PATH.replicationSummary)),
+      [
+        new Intake(
+          own,
+          () => 0,
+          async () => undefined,
+        ),
+      ],
+      "other",
+    );
   }
 
   it("fetches only the changed records after a first full replication", async () => {
@@ -135,7 +140,7 @@ describe("reading another validator's records", () => {
         ),
     );
     const summary = messages.decodeRecordSummary(await honest(CA_PATH.replicationSummary));
-    expect(await readRecords(honest, summary, intakes).catch(String)).to.equal("Error: disk");
+    expect(await readRecords(honest, summary, intakes, "other").catch(String)).to.equal("Error: disk");
     expect([own.all().map(({ key }) => key), intakes[1]?.isClean]).to.deep.equal([["valid"], false]);
   });
 

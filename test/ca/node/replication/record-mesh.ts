@@ -16,12 +16,10 @@ import { openDataFolder } from "../../../../src/base/runtime/data-folder.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
-import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { estRegistrarRoutes } from "../../../../src/est/node/registrar-routes.js";
 import { EstService } from "../../../../src/est/node/service.js";
 import { FleetIssuers } from "../../../../src/issuer/node/fleet-issuers.js";
 import type { IssuerChain } from "../../../../src/issuer/core/chain.js";
-import { CHAIN_PATH } from "../../../../src/ca/core/roots/document-paths.js";
 import type { RootDocument } from "../../../../src/ca/node/roots/root-document.js";
 import { openRootDocuments } from "../../../../src/ca/node/roots/root-documents.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
@@ -78,8 +76,6 @@ export class RecordMesh {
   readonly clock = new FakeClock(1_000 * NOW);
   readonly world: EstWorld;
   readonly running = new Map<number, RecordValidator>();
-  /** Validators that behave as those of Swarmkeep 0.3.0: they have no routes for replication, and read nobody. */
-  readonly older = new Set<number>();
   /** The roots under which the validators verify documents. */
   readonly trust = { ...trust };
   readonly warnings: string[] = [];
@@ -180,11 +176,8 @@ export class RecordMesh {
   }
 
   #call(from: number, to: number, path: string, body?: Uint8Array): Promise<Uint8Array> {
-    const target = this.older.has(to) && path.startsWith(CA_PATH.replicationSummary) ? "/unknown" : path;
-    const answer = () => this.running.get(to)?.request(target, body) ?? Promise.reject(away());
-    // The stand-in for an older validator runs today's check of a first chain, which asks the others.
-    const isReading = body !== undefined || !path.startsWith(CHAIN_PATH.chain);
-    return this.older.has(from) && isReading ? Promise.reject(away()) : this.network({ from, to, path, body, answer });
+    const answer = () => this.running.get(to)?.request(path, body) ?? Promise.reject(away());
+    return this.network({ from, to, path, body, answer });
   }
 
   /** Lets validators read the block in which the current committee took office. Starts those that do not run. */

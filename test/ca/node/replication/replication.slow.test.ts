@@ -1,4 +1,4 @@
-/** Records in single situations: handovers, restores, and validators of an older version. */
+/** Records in single situations: handovers, restores, and the files of earlier versions. */
 import { existsSync } from "node:fs";
 import { mkdir, readFile, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -7,6 +7,7 @@ import { expect } from "chai";
 import { Wallet } from "ethers";
 
 import { takeLock } from "../../../../src/base/runtime/lock.js";
+import { refused } from "../../../../src/base/statements/errors.js";
 import { encodeCodeUse } from "../../../../src/est/core/code-use.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { CodeUses, HANDOVER_RETRY_SECONDS } from "../../../../src/est/node/code-uses.js";
@@ -83,7 +84,7 @@ describe("replication of records", () => {
       const storedAfter = async (blockTime: number) => {
         mesh.at(1).replication.sweep(blockTime);
         await mesh.pass(0);
-        return recordsOf(mesh.at(1).est.codes.store).length + recordsOf(mesh.at(1).uses).length;
+        return (await recordsOf(mesh.at(1).est.codes.store)).length + (await recordsOf(mesh.at(1).uses)).length;
       };
       expect(await storedAfter(2 * NOW)).to.equal(2);
       await mesh.pass(8 * 86_400);
@@ -266,7 +267,7 @@ describe("replication of records", () => {
       await mesh.follow(1);
       for (const index of indexes) expect(await codeOf(judge(mesh, mesh.at(1), index))).to.equal("code-used");
       expect((await readdir(folder)).filter((name) => name.endsWith(".cbor"))).to.deep.equal([]);
-      expect(recordsOf(mesh.at(1).est.codes.store)).to.have.length(2);
+      expect(await recordsOf(mesh.at(1).est.codes.store)).to.have.length(2);
     });
 
     it("deletes the use of a code that four later ones have displaced, and keeps that of an extended code", async () => {
@@ -279,7 +280,7 @@ describe("replication of records", () => {
       await upload(BASE + 1, `code ${BASE + 1}`, 9);
       const usedAt = async (days: number) => {
         for (const store of [est.codes.store, uses]) await store.sweep(NOW + days * 86_400);
-        return recordsOf(uses).map(({ index }) => index - BASE);
+        return (await recordsOf(uses)).map(({ index }) => index - BASE);
       };
       expect([await usedAt(0), await usedAt(8), await usedAt(9)]).to.deep.equal([[1], [1], []]);
     });
@@ -289,16 +290,16 @@ describe("replication of records", () => {
         mesh
           .at(1)
           .est.codes.take(codesMessage([[BASE + 1, `code ${BASE + 1}`, holder.key]], { expiry: NOW + days * 86_400 }));
-      const isUsed = () => recordsOf(mesh.at(2).uses).some(({ index }) => index === BASE + 1);
+      const isUsed = async () => (await recordsOf(mesh.at(2).uses)).some(({ index }) => index === BASE + 1);
       await upload(7);
       await (await judge(mesh, mesh.at(1), BASE + 1)).claim?.();
       await mesh.pass(180, 3);
-      expect(isUsed()).to.equal(true);
+      expect(await isUsed()).to.equal(true);
       await upload(9);
       for (const store of [mesh.at(2).est.codes.store, mesh.at(2).uses]) await store.sweep(NOW + 8 * 86_400);
-      expect(isUsed()).to.equal(false);
+      expect(await isUsed()).to.equal(false);
       await mesh.pass(60);
-      expect(isUsed()).to.equal(true);
+      expect(await isUsed()).to.equal(true);
     });
 
     it("lets the next committee finish a request that the handover interrupted", async () => {
@@ -322,7 +323,7 @@ describe("replication of records", () => {
         await mesh.pass(60);
       };
       await plant(4, "a guess", 0);
-      expect(recordsOf(mesh.at(1).uses)).to.deep.equal([]);
+      expect(await recordsOf(mesh.at(1).uses)).to.deep.equal([]);
       expect(await enrol(1, "a")).to.equal("done");
       await plant(4, `code ${BASE}`, 99);
       await mesh.rotate(SECOND);
@@ -393,13 +394,15 @@ describe("replication of records", () => {
     });
   });
 
-  it("takes records over from members of Swarmkeep 0.3.0, and sends them the roots' documents", async () => {
-    for (const number of [...FIRST, 8]) mesh.older.add(number);
-    const documents = await oneOfEach([1, 2, 3], ["chain", "rootCrl"]);
-    const others = await oneOfEach([1, 2, 3], ["hostNames", "serials", "issuer", "revocation"]);
+  it("counts no answer of members that pose as a version without replication", async () => {
+    const records = await oneOfEach([2, 3, 4], ["hostNames"]);
+    const absent = refused("not-found", "there is no such route", "Check the path.");
+    mesh.network = ({ to, answer }) => ([2, 3, 4].includes(to) ? Promise.reject(absent) : answer());
     await mesh.rotate(SECOND);
-    expect(await missing(mesh, [...documents, ...others], [5, 6, 7])).to.deep.equal([]);
-    await mesh.pass(60);
-    expect(await Promise.all(documents.map((one) => one.isInForce(mesh.at(8))))).to.deep.equal([true, true]);
+    await mesh.pass(2, 2);
+    expect(readyOf()).to.deep.equal([]);
+    cutOff();
+    await mesh.pass(4, 4);
+    expect([readyOf(), await missing(mesh, records)]).to.deep.equal([SECOND, []]);
   });
 });

@@ -4,13 +4,12 @@ import { dirname, join } from "node:path";
 
 import { expect } from "chai";
 
-import { NO_ROUTE } from "../../../../src/base/compat/capabilities.js";
 import { malformed } from "../../../../src/base/encoding/refusal.js";
 import { markAsRestored } from "../../../../src/base/runtime/data-folder.js";
 import { refused } from "../../../../src/base/statements/errors.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import * as messages from "../../../../src/ca/core/replication.js";
-import { migrateFiles } from "../../../../src/ca/node/compat/record-folder.js";
+import { migrateFiles } from "../../../../src/ca/node/replication/file-migration.js";
 import { hasCarried } from "../../../../src/ca/node/replication/carrying.js";
 import { type Ask, Intake, readRecords } from "../../../../src/ca/node/replication/reading.js";
 import { openRecordDatabase } from "../../../../src/ca/node/replication/record-database.js";
@@ -164,19 +163,25 @@ describe("replicated records in a database", () => {
     expect(own.progressAt("other").read).to.deep.equal(other.digest());
   });
 
-  it("compares groups with a validator of Swarmkeep 0.6.0, in both directions", async () => {
+  it("lists records in a database only by position, and those in files only by groups", async () => {
     const files = { path: "", list: async () => [], read: async () => [], write: async () => undefined };
-    const [own, older] = [await open(), new RecordStore(kind, files)];
-    const ofOlder: Ask = (path, body) =>
-      path === CA_PATH.replicationChanges ? Promise.reject(refused(NO_ROUTE, "", "")) : serving(older)(path, body);
-    await own.put(notes(MANY));
-    await read(older, serving(own));
-    await older.put([note(7, 2), note("new")]);
-    await read(own, ofOlder);
-    expect([older.size, own.find("7")?.precedence[0], own.find("new")?.precedence[0]]).to.deep.equal([MANY + 1, 2, 1]);
-    expect([await read(own, ofOlder), await read(older, serving(own))], "empty listings").to.deep.equal([[1], [1]]);
-    const request = messages.encodeChangesRequest({ kind: "notes", after: messages.FIRST_POSITION });
-    expect(await codeOf(serving(older)(CA_PATH.replicationChanges, request))).to.equal("malformed");
+    const changes = messages.encodeChangesRequest({ kind: "notes", after: messages.FIRST_POSITION });
+    expect(await codeOf(serving(new RecordStore(kind, files))(CA_PATH.replicationChanges, changes))).to.equal(
+      "malformed",
+    );
+    const digests = new Uint8Array(messages.GROUP_COUNT * messages.ID_LENGTH);
+    const listing = messages.encodeListingRequest({ kind: "notes", digests, after: null });
+    expect(await codeOf(serving(await open())(CA_PATH.replicationListing, listing))).to.equal("malformed");
+  });
+
+  it("fails the reading of a validator that poses as a version without positions", async () => {
+    const [own, other] = [await open(), await open()];
+    await other.put([note("a")]);
+    const posing: Ask = async (path, body) => {
+      if (path === CA_PATH.replicationChanges) throw refused("not-found", "there is no such route", "Check the path.");
+      return body ? messages.encodeRecordListing([]) : serving(other)(path);
+    };
+    expect(await codeOf(read(own, posing))).to.equal("not-found");
   });
 
   it("pauses if a validator lists more pages than there are records", async () => {

@@ -25,13 +25,18 @@ export function withoutHandover(refresh = async (): Promise<unknown> => undefine
 export async function readOthers(peers: Peers, store: RecordStore<unknown>, now: number): Promise<void> {
   const read = async (seat: number) => {
     const ask: Ask = (path, body) => (body ? peers.post(seat, path, body) : peers.get(seat, path));
-    await readRecords(ask, decodeRecordSummary(await ask(CA_PATH.replicationSummary)), [
-      new Intake(
-        store,
-        () => now,
-        async () => undefined,
-      ),
-    ]);
+    await readRecords(
+      ask,
+      decodeRecordSummary(await ask(CA_PATH.replicationSummary)),
+      [
+        new Intake(
+          store,
+          () => now,
+          async () => undefined,
+        ),
+      ],
+      `seat ${seat}`,
+    );
   };
   await Promise.allSettled(peers.seats.map(read));
 }

@@ -205,19 +205,25 @@ describe("the serials of a CRL", function () {
     expect(await signed()).to.have.length(4);
   });
 
-  it("are all possible ones beside a member of an older version, while that list is short", async () => {
+  it("stay the issued ones beside a member that poses as a version without reports", async () => {
     at(4).member.lacks = CA_PATH.crlReport;
-    expect(await signed()).to.have.length.above(80);
-    expect(await propose()).to.deep.equal(readCrlFrame(at(1).list()).tbs);
+    expect(await signed()).to.deep.equal([serialOf(CERTIFICATE)]);
     ledger.flip("held", LARGE, 100, 11);
     Object.assign(ledger.head, { number: 11, blockNumber: 11 });
     expect(await signed()).to.deep.equal([serialOf(CERTIFICATE)]);
   });
 
-  it("are all possible ones while fewer than t members can report", async () => {
-    for (const seat of [2, 3, 4]) at(seat).member.lacks = CA_PATH.crlReport;
+  it("are all possible ones while fewer than t members report, if that list is short", async () => {
+    for (const seat of [3, 4]) at(seat).member.loses = CA_PATH.crlReport;
+    expect(await signed()).to.have.length.above(80);
+    expect(await propose()).to.deep.equal(readCrlFrame(at(1).list()).tbs);
+  });
+
+  it("do not become a long list of all possible ones because one member is away and another poses as old", async () => {
+    [at(3).member.loses, at(4).member.lacks] = [CA_PATH.crlReport, CA_PATH.crlReport];
     ledger.flip("held", LARGE, 100);
-    expect(await signed()).to.have.length.above(8_000);
+    await at(1).frost.sign(ledger.head, NEVER);
+    expect(at(1).list()).to.have.length(0);
   });
 
   it("wait for the handover of records, but not until the last list expires", async () => {

@@ -27,7 +27,6 @@ import {
   revocationTopic,
   revokeServer,
 } from "../../../../src/acme/node/revoking.js";
-import { abilitiesRoute } from "../../../../src/ca/node/compat/abilities.js";
 import { replicationRoutes } from "../../../../src/ca/node/replication/serving.js";
 import { FrostObjects, type FrostObjectsOptions } from "../../../../src/ca/node/revocation/frost-objects.js";
 import { RevocationFiles } from "../../../../src/ca/node/revocation/revocation-files.js";
@@ -122,7 +121,6 @@ describe("revocation of one certificate", () => {
     };
     member.topics = { ...frost.topics, [FROST_KIND.revocation]: revocationTopic(revoking) };
     member.routes = [
-      abilitiesRoute,
       ...book.routes,
       ...replicationRoutes(
         [book.store],
@@ -300,11 +298,12 @@ describe("revocation of one certificate", () => {
     expect(await endDevice(await request(1, 1))).to.have.property("partial");
   });
 
-  it("is refused while a member has a released version, and beyond the limit of a registrar", async () => {
-    const { routes } = at(3).member;
+  it("is not blocked by a member that poses as a version without it", async () => {
     at(3).member.routes = [];
-    expect(await codeOf(revoke(1, request(0)))).to.equal("members-outdated");
-    at(3).member.routes = routes;
+    expect(await codeOf(revoke(1, request(0)))).to.equal("done");
+  });
+
+  it("is refused beyond the limit of a registrar", async () => {
     fill([BASE], REVOKED_LIMIT.ofRegistrar);
     expect(await codeOf(revoke(1, request(0)))).to.equal("too-many-revocations");
     fill([0, 1, 2, 3, 4, 5, 6, 7].map(tenant), REVOKED_LIMIT.ofRegistrar);

@@ -32,8 +32,6 @@ import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { NOW, identify, makeCrossCertificate, makeRoot, meshId, trust } from "../../../ca/core/fixtures.js";
 import { authority, issuerKey, madeTwins } from "../../core/made-twins.js";
 import { withoutHandover } from "../../../ca/node/replication/without-handover.js";
-import { encodeOwnCapabilities } from "../../../../src/base/compat/peer.js";
-import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 
 export const made = await madeTwins(NOW);
 export const cross = await makeCrossCertificate(await makeRoot(), { crlUrl: authority.crlUrl });
@@ -69,8 +67,6 @@ export class TwinWorld {
   readonly learning = new Set<number>();
   generation = 1;
   hasShares = true;
-  /** Whether the members report the capabilities of this version. */
-  areUpdated = true;
   own = { key: {}, chain: [made.originals.member, cross] };
   #block = 1;
   readonly #ends: (() => unknown)[] = [];
@@ -146,8 +142,7 @@ export class TwinWorld {
         return (await this.ask(to, route, body)).body;
       },
     };
-    const abilities = async () => (this.areUpdated ? encodeOwnCapabilities() : encodeCbor([]));
-    const signing = { committee: signingStatus.committee, peers: { ...peers, get: abilities } };
+    const signing = { committee: signingStatus.committee, peers };
     const [originals, topics] = [await X509Files.open(folder), new Map<IssuerKind, IssuerTopic>()];
     const options = {
       originals,

@@ -64,12 +64,9 @@ describe("twins in validators", () => {
     const device = (changes: object): Uint8Array =>
       signX509(deviceCertificateToSign({ ...made.fields.device, ...changes }, [], authority));
 
-    it("end with their issuer, unless the client or the committee has an earlier version", async () => {
+    it("end with their issuer, unless the client does not announce short twins", async () => {
       const expires = NOW + 365 * 86_400;
       const [original, { source }] = [device({ expires }), world.member(1).part];
-      world.areUpdated = false;
-      expect(verify((await source.twinOf(original)).twin).x509.notAfter).to.equal(expires - 1);
-      world.areUpdated = true;
       const short = verify((await source.twinOf(original)).twin);
       expect([short.x509.notAfter, hex(short.original)]).to.deep.equal([newer.certificate.notAfter, hex(original)]);
       expect([...world.marks]).to.deep.equal([newer.certificate.notAfter + 1]);

@@ -2,12 +2,12 @@
  * One-time codes that version 0.3.0 or earlier stored. They are replicated only once a use is recorded: those versions
  * kept no proof of a code's use, so a new member would accept a used code again.
  */
-import { filePerRecord } from "../../../ca/node/replication/record-files.js";
-import { RecordStore } from "../../../ca/node/replication/record-store.js";
-import type { RecordKind, ReplicatedStore } from "../../../ca/node/replication/replicated-store.js";
-import type { CodeList, ListedCode } from "../code-index.js";
+import { filePerRecord } from "../../ca/node/replication/record-files.js";
+import { RecordStore } from "../../ca/node/replication/record-store.js";
+import type { RecordKind, ReplicatedStore } from "../../ca/node/replication/replicated-store.js";
+import type { CodeList, ListedCode } from "./code-index.js";
 
-export class OlderCodes {
+export class UnreplicatedCodes {
   readonly store: RecordStore<CodeList>;
   readonly #byDevice = new Map<number, readonly ListedCode[]>();
 

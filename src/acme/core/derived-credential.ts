@@ -1,8 +1,8 @@
 /** Credentials of the form `derived`, which registrars of version 0.2.0 made. They have no binding key. */
 import { sha256 } from "@noble/hashes/sha2.js";
 
-import { TAG } from "../../../base/statements/tags.js";
-import { tagged } from "../credential.js";
+import { TAG } from "../../base/statements/tags.js";
+import { tagged } from "./credential.js";
 
 /** The MAC key of a `derived` credential. */
 export function derivedSecret(credential: Uint8Array): Uint8Array {

@@ -2,7 +2,7 @@
 import { certificateSerial } from "../../core/certificate.js";
 import type { DeviceSerial } from "../../core/issuance-rules.js";
 import { type CertificateEntry, certificateEntry, digits, hexOf, serialOf } from "../../record/entries.js";
-import type { CertificateLog } from "../record/certificate-log.js";
+import type { CertificateLog } from "./certificate-log.js";
 
 const NO_KEY = digits(0, 32);
 

@@ -1,11 +1,11 @@
-/** Versions up to 0.6.0 kept each upload of codes, and each use of a code, in a file of its own. */
+/** Migrates to the database the files in which versions up to 0.6.0 kept each upload of codes and each use of a code. */
 import { readFileSync, rmSync } from "node:fs";
 import { opendir } from "node:fs/promises";
 import { join } from "node:path";
 
 import { fileError } from "../../../base/runtime/errors.js";
-import { SLICE } from "../replication/record-files.js";
-import { damagedFile } from "../replication/replicated-store.js";
+import { SLICE } from "./record-files.js";
+import { damagedFile } from "./replicated-store.js";
 
 /** Lists files without holding all names in memory. */
 export async function* filesIn(folder: string, suffix: string): AsyncIterable<string> {

@@ -1,13 +1,13 @@
-/** Older versions stored the records of single use in a folder of their own, as a journal or a database. */
+/** Migrates the records of single use that earlier versions stored in a folder of their own, as a journal or a database. */
 import { existsSync } from "node:fs";
 import { readdir, rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { syncFolder } from "../../../base/runtime/atomic-file.js";
-import { openJournal } from "../../../base/runtime/journal.js";
-import { SqliteStore } from "../../../base/runtime/sqlite-store.js";
-import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { USES_SCHEMA, type UseRow, insertUse } from "../use-table.js";
+import { syncFolder } from "../../base/runtime/atomic-file.js";
+import { openJournal } from "../../base/runtime/journal.js";
+import { SqliteStore } from "../../base/runtime/sqlite-store.js";
+import { SwarmkeepError } from "../../base/statements/errors.js";
+import { USES_SCHEMA, type UseRow, insertUse } from "./use-table.js";
 
 /** Records that a migration copies in one write. */
 const SLICE = 1_024;
