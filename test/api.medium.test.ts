@@ -14,6 +14,7 @@ import * as shards from "../src/api/shards.js";
 import * as verify from "../src/api/verify.js";
 import { missingExports } from "./api-declarations.js";
 import { scratchFolder } from "./base/runtime/scratch.js";
+import { checklistNames } from "./releases/checklist.js";
 import { codeOfCall } from "./errors.js";
 
 const inProject = (path: string): string => fileURLToPath(new URL(`../${path}`, import.meta.url));
@@ -31,10 +32,11 @@ describe("the exports of the package", () => {
     );
   });
 
-  it("still have the types of all released versions; test/cli/surface.test.ts checks the values", () => {
+  it("still have the types of the last release; test/cli/surface.test.ts checks the values", () => {
     const released = readFileSync(inProject("test/released-types.txt"), "utf8").trim().split(/\r?\n/);
     const lost = released.filter((line) => {
-      const [entry, name] = line.split(" ");
+      const [entry, name = ""] = line.split(" ");
+      if (checklistNames([name])) return false;
       return !new RegExp(`^export [^;]*\\b${name}(,| })`, "m").test(
         readFileSync(inProject(`src/api/${entry}.ts`), "utf8"),
       );

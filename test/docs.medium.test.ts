@@ -137,7 +137,7 @@ describe("docs/protocol", () => {
     expect([...named].toSorted()).to.deep.equal(pathsOfRoutes().toSorted());
   });
 
-  it("still has the daemons' paths of all released versions", () => {
+  it("still has the daemons' paths of the last release", () => {
     expect(releasedRoutes("daemon")).to.have.length.above(60);
     expect(pathsOfRoutes()).to.include.members(releasedRoutes("daemon"));
   });

@@ -55,7 +55,7 @@ export type { DirectoryMesh, KeyFolder, KeyLedger, PendingKey, StoredKey } from 
 export type { ListedRecords } from "../custody/client/listed-records.js";
 export type { KeySettings, OfferedCustodian } from "../custody/client/new-key.js";
 export type { DataBinding } from "../custody/client/sealed-data.js";
-export type { Network, ReputationStore, ReputationStore as TrustBook } from "../custody/client/reputation-store.js";
+export type { Network, ReputationStore } from "../custody/client/reputation-store.js";
 export type { RequestedChange } from "../custody/core/approval.js";
 export type { AttestationRequirement, AttestationState } from "../custody/core/attested.js";
 export type { AnchoredPositions, AuditAnchor } from "../custody/core/audit-anchor.js";

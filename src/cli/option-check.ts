@@ -10,7 +10,7 @@ import { ARGUMENT, OPTION_RULES, type OptionRule, SECOND_ARGUMENT } from "./opti
 /** Returns the rules of the command with these words. */
 export function rulesOf(command: Command, words: string): readonly OptionRule[] {
   const own = OPTION_RULES[words] ?? [];
-  const all = command.options.flatMap(({ long, hidden }) => (long === undefined || hidden ? [] : [long]));
+  const all = command.options.flatMap(({ long }) => long ?? []);
   if (!words.startsWith("mesh ") || !all.includes("--statement")) return own;
   // An approved proposal decides everything. Ignoring --stolen, for example, would leave a stolen root in devices' files.
   return [

@@ -64,7 +64,7 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
     without("key-passphrase-file", "key"),
     ONE_BUNDLE,
   ],
-  "shards verify": [without("grace max-list-age memory", "bundle proof validator")],
+  "shards verify": [without("grace max-list-age memory root", "bundle proof validator")],
   "shards delegate": [without("another-key", "device")],
   restore: [beside("replace", "check")],
   "device init": [beside("psk", "key"), harmless({ options: flags("delivery-passphrase-file"), without: [ARGUMENT] })],

@@ -5,7 +5,6 @@ import { Command, CommanderError } from "commander";
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { packageVersion } from "../base/runtime/version.js";
 import { forgottenRoleAdvice, serviceMeshFile } from "../base/runtime/service-role.js";
-import { acceptFormerSpellings } from "./compat/former-spellings.js";
 import { checkOptions, warnOfOverrides } from "./option-check.js";
 import { type GlobalOptions, asSwarmkeepError, loaded, renderError, usageError } from "../terminal/command.js";
 
@@ -258,7 +257,6 @@ export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
 
 async function loadInto(group: Command, { name, load }: GroupEntry): Promise<void> {
   (await loaded(name, load)).register(group);
-  acceptFormerSpellings(group);
   checkOptions(group);
 }
 

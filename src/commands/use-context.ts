@@ -15,7 +15,7 @@ const OFFLINE = ["approve", "replace-tls-key"];
 /** Options that a command takes in place of `--mesh`. */
 const INSTEAD_OF_MESH = ["anchor", "file"];
 /** The same for `shards verify`. Other commands may take options of these names together with a mesh. */
-const INSTEAD_OF_LEDGER = ["oneTimeRoot", "root", "bundle", "proof", "validator"];
+const INSTEAD_OF_LEDGER = ["oneTimeRoot", "bundle", "proof", "validator"];
 
 /**
  * Returns the context of `--context`, else that of SWARMKEEP_CONTEXT. The latter does not apply to a command that is given

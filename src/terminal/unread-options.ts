@@ -9,12 +9,12 @@ const PERMISSIONS = ["--yes", "--fast-keystore", "--accept-debug", "--accept-out
 /** Commands whose unused options a rule has reported already. */
 export const warned = new WeakSet<Command>();
 
-/** Returns the options of the command line, under their present names. Defaults, contexts and variables do not count. */
+/** Returns the options of the command line. Defaults, contexts and variables do not count. */
 export function givenOptions(command: Command): Option[] {
   return command.options.filter((option) => {
     const name = option.attributeName();
     const isGiven = command.getOptionValueSource(name) === "cli";
-    return isGiven && !option.hidden && option.negate === (command.getOptionValue(name) === false);
+    return isGiven && option.negate === (command.getOptionValue(name) === false);
   });
 }
 

@@ -70,8 +70,8 @@ describe("named contexts", () => {
   it("wins by its flag over SWARMKEEP_DATA, for the roles whose folder it names", async () => {
     await writeContext({ name: "trial", folders: { registrar: file("trial") } });
     const folderOf = async (line: string, role: string) => (await pathsOf(line, role, { SWARMKEEP_DATA: "x" })).folder;
-    expect(await folderOf("revoke --index 1 --context plant", "registrar")).to.equal(file("plant"));
-    expect(await folderOf("revoke --index 1 --context trial", "registrar")).to.equal(file("trial"));
+    expect(await folderOf("revoke --device index:1 --context plant", "registrar")).to.equal(file("plant"));
+    expect(await folderOf("revoke --device index:1 --context trial", "registrar")).to.equal(file("trial"));
     expect(await folderOf("device show --context trial", "device")).to.equal("x");
   });
 

@@ -1,11 +1,10 @@
-/** The rules for names on the command line, and the spellings of older versions. */
+/** The rules for names on the command line. */
 import type { Command } from "commander";
 import { expect } from "chai";
 
-import { FORMER_COMMANDS, FORMER_FLAGS } from "../../src/cli/compat/former-spellings.js";
-import { commandsFrom, examplesOf, helpOf, optionsOf, wordsOf } from "../../src/cli/help/help.js";
+import { commandsFrom, wordsOf } from "../../src/cli/help/help.js";
 import { wholeProgram } from "../../src/cli/program.js";
-import { parsed, shellWords } from "./parsed.js";
+import { parsed } from "./parsed.js";
 
 /** Names of values that are cases of one type: a device is named by its index too, and `--out` is a path. */
 const SAME_TYPE: Readonly<Record<string, string>> = {
@@ -26,7 +25,7 @@ describe("names on the command line", () => {
 
   it("gives each flag one type", () => {
     const types = new Map<string, Set<string>>();
-    for (const { long = "", flags } of commands.flatMap(optionsOf)) {
+    for (const { long = "", flags } of commands.flatMap(({ options }) => options)) {
       const value = /[<[](.*?)(?:\.{3})?[\]>]/.exec(flags)?.[1] ?? "no value";
       types.set(long, (types.get(long) ?? new Set<string>()).add(SAME_TYPE[`${long} ${value}`] ?? value));
     }
@@ -37,7 +36,7 @@ describe("names on the command line", () => {
 
   it("uses no synonyms for the flags and value names of validity, device, duration and number", () => {
     const second = /^--(valid|validity|expires|expires-in|expiry|age|ttl|index) |<(duration|n)>/;
-    const found = commands.flatMap((command) => optionsOf(command).map(({ flags }) => [nameOf(command), flags]));
+    const found = commands.flatMap((command) => command.options.map(({ flags }) => [nameOf(command), flags]));
     expect(found.filter(([, flags = ""]) => second.test(flags))).to.deep.equal([]);
   });
 
@@ -49,32 +48,11 @@ describe("names on the command line", () => {
     expect((await parsed(["explorer", "run"])).name).to.equal("explorer");
   });
 
-  it("accepts a command's former name as a hidden alias", async () => {
-    for (const [name, former] of Object.entries(FORMER_COMMANDS)) {
-      const command = commands.find((one) => nameOf(one) === name) as Command;
-      const [, ...words] = shellWords(examplesOf(command)[0]?.replace(/ run\b/, ` ${former}`) ?? "");
-      expect(words[1]).to.equal(former);
-      expect((await parsed(words)).name).to.equal(name);
-      expect(helpOf(command) + helpOf(command.parent as Command)).not.to.match(
-        new RegExp(`\\|${former}|^ {2}${former} `, "m"),
-      );
-    }
-  });
-
-  it("accepts a flag's former name as a hidden alias", async () => {
-    for (const [name, flags] of Object.entries(FORMER_FLAGS)) {
-      const command = commands.find((one) => nameOf(one) === name) as Command;
-      for (const [former, flag] of Object.entries(flags)) {
-        const { required, variadic } =
-          command.options.find(({ long }) => long === flag) ?? expect.fail(`${name} ${flag}`);
-        const [, ...example] = shellWords(examplesOf(command)[0]?.replaceAll("index:", "") ?? "");
-        const words = [...example, flag, ...(variadic ? ["1", "2"] : required ? ["1"] : [])];
-        const { options } = await parsed(words.map((word) => (word === flag ? former : word)));
-        // A number after --index is an index, whatever else it could be.
-        const same = JSON.stringify(options).replaceAll('"index:', '"');
-        expect(JSON.parse(same), `${name} ${former}`).to.deep.equal((await parsed(words)).options);
-        expect(helpOf(command)).not.to.match(new RegExp(`^ {2}${former} `, "m"));
-      }
-    }
+  it("each command and option has one name, which the help shows", () => {
+    const others = commands.flatMap((command) => [
+      ...command.aliases(),
+      ...command.options.filter(({ hidden }) => hidden).map(({ flags }) => flags),
+    ]);
+    expect(others).to.deep.equal([]);
   });
 });

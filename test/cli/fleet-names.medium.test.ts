@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { onboard, showProfile } from "../../src/api/registrar.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { writeMeshFile } from "../../src/base/runtime/mesh-file.js";
-import { commandsFrom, optionsOf, wordsOf } from "../../src/cli/help/help.js";
+import { commandsFrom, wordsOf } from "../../src/cli/help/help.js";
 import { wholeProgram } from "../../src/cli/program.js";
 import { masterCode } from "../../src/shards/core/master-approval.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
@@ -59,11 +59,11 @@ function linesOf(command: Command, fleet: string): string[][] {
     .filter((operand) => operand.required || isFleet(operand))
     .map((operand) => (isFleet(operand) ? fleet : "x"))
     .slice(needed[0]?.startsWith("--") === false ? 1 : 0);
-  const required = optionsOf(command).filter((option) => option.mandatory && !takesFleet(option));
+  const required = command.options.filter((option) => option.mandatory && !takesFleet(option));
   const line = [...words, ...operands, ...needed, ...required.map(({ long }) => `${long}=1`)];
   return [
     ...(command.registeredArguments.some(isFleet) ? [line] : []),
-    ...optionsOf(command)
+    ...command.options
       .filter(takesFleet)
       .map(({ long, flags }) => [...line, `${long}=${fleet}${flags.includes(":digest") ? `:${"ab".repeat(32)}` : ""}`]),
   ];

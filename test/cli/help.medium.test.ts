@@ -47,13 +47,11 @@ describe("the help", () => {
     expect(without.map((command) => wordsOf(command).join(" "))).to.deep.equal([]);
   });
 
-  it("has only examples that the parser accepts, in today's spelling", async () => {
+  it("has only examples that the parser accepts", async () => {
     for (const line of EXAMPLES) {
       const words = shellWords(line);
       const { command } = await parsed(words).catch((error: unknown) => expect.fail(`${line}: ${String(error)}`));
       expect(examplesOf(command), line).to.include(`swarmkeep ${line}`);
-      const former = command.options.filter(({ hidden, long = "" }) => hidden && words.includes(long));
-      expect(former, line).to.have.length(0);
     }
   });
 

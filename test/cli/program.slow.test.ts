@@ -76,7 +76,7 @@ describe("the command line", () => {
     await writeFile(file, formatBeaconChain(none));
     expectSentence(await swarmkeep(["beacon", "verify", "--file", file]), "refused", "no-beacon");
     // A mistyped key is reported before the ledger is read.
-    const mistyped = await swarmkeep(["beacon", "verify", "--mesh", `${file}.none`, "--key", "xx"]);
+    const mistyped = await swarmkeep(["beacon", "verify", "--mesh", `${file}.none`, "--group-key", "xx"]);
     expect(mistyped.stderr).to.include("--group-key");
     const both = await swarmkeep(["beacon", "verify", "--file", file, "--mesh", file]);
     expectSentence(both, "usage", "conflicting-options");

@@ -78,10 +78,10 @@ describe("options without effect", () => {
     }
   });
 
-  it("refuses the terms of a proposal beside --statement, also in a former spelling", async () => {
+  it("refuses the terms of a proposal beside --statement", async () => {
     const refusal = (line: string): Promise<string> => checked(`mesh ${line} --statement file`.split(" "));
     expect(await refusal("resize --seats 7")).to.equal("--seats has no effect beside --statement");
-    expect(await refusal("grant --expires-in 1d")).to.equal("--lifetime has no effect beside --statement");
+    expect(await refusal("grant --lifetime 1d")).to.equal("--lifetime has no effect beside --statement");
     expect(await refusal("revoke --yes")).to.equal("ran");
   });
 

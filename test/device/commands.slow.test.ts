@@ -170,7 +170,7 @@ describe("commands of a device", function () {
     child.stdout?.on("data", (text: Buffer) => (said += String(text)));
     try {
       const address = await eventually("it is announced", async () => /^announced .* at (\S+)\n/m.exec(said)?.[1]);
-      expect(await succeed(["drl", "proof", "--index", "3", "--validator", address])).to.match(/^proof +[0-9a-f]+$/m);
+      expect(await succeed(["drl", "proof", "--device", "3", "--validator", address])).to.match(/^proof +[0-9a-f]+$/m);
     } finally {
       child.kill("SIGTERM");
     }

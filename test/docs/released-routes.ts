@@ -1,4 +1,4 @@
-/** Paths that the released versions serve. A line of the list is removed only with a new major version. */
+/** Paths that the last release serves. A line leaves the list only with a line in the upgrade checklist. */
 import { readFileSync } from "node:fs";
 
 /** Those of the explorer are below `/api`. */

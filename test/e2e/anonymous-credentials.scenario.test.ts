@@ -51,7 +51,7 @@ describe("anonymous credentials in a swarm of processes", () => {
       "policy",
       "init",
       `--from=${file("good.evidence")}`,
-      "--age=7d",
+      "--lifetime=7d",
       `--out=${file("policy.json")}`,
     ]);
     await succeed(["attest", data, policy, ...measured]);

@@ -56,7 +56,7 @@ describe("a mesh that requires attested validators", function () {
     const validator = await mesh.makeValidator(SEATS + position + 1, ports);
     const { account, folder } = validator.place;
     await mesh.fund([account]);
-    await succeed(["validator", "apply", `--data=${folder}`, `--mesh=${mesh.meshFile}`, `--device=${path}`]);
+    await succeed(["validator", "apply", `--data=${folder}`, `--mesh=${mesh.meshFile}`, `--device-folder=${path}`]);
     mesh.validators.push(validator);
     return validator;
   }

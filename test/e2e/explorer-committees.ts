@@ -86,7 +86,7 @@ export async function expectService(mesh: ScenarioMesh, read: Read, paidIn: bigi
   let credits = 0;
   for (const { place } of mesh.validators) {
     const account = place.account.toLowerCase();
-    const history = await toldBy<History>(mesh.meshFile, "validator", "history", "--validator", place.account);
+    const history = await toldBy<History>(mesh.meshFile, "validator", "history", "--account", place.account);
     const { quality, reputation, weight, earned, owed, served, rounds } = history;
     const service = await read<ServiceOf>(`/service-of/${account}`);
     expect(service).to.include({ quality, reputation, earned, owed });

@@ -57,7 +57,7 @@ export class Comparison {
     await writeAccountKeystore(join(folder, "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
     await writeFile(`${folder}.passphrase`, PASSPHRASE, { mode: 0o600 });
     const metrics = mesh.validators.map(({ place }) => `http://127.0.0.1:${place.sidePort}/metrics`);
-    const words = ["explorer", "--json", "--memory", "--registrar-data", folder, "--metrics", ...metrics];
+    const words = ["explorer", "--json", "--in-memory", "--registrar-data", folder, "--metrics", ...metrics];
     const [port = 0] = await freePorts(1);
     const process = daemon([...words, "--listen", `127.0.0.1:${port}`], join(mesh.folder, "explorer.log"));
     const { inventoryUrl } = JSON.parse(await process.ready) as { inventoryUrl: string };

@@ -146,22 +146,22 @@ describe("governance of a swarm of processes", () => {
     const { t } = quorumOf(mesh.size);
     const generation = await groupKeys.generation();
     const statement = mine("objection.json");
-    const early = await command(["mesh", "object", operator(), `--out=${statement}`]).ended;
+    const early = await command(["mesh", "cancel-recovery", operator(), `--out=${statement}`]).ended;
     expect(early.stderr).to.include("has not requested");
     const files = mesh.validators.map(({ place }) => join(place.folder, "member.json"));
     await succeed(["mesh", "recover", operator(), "--member", ...files]);
     expect((await command(["mesh", "recover", operator()]).ended).stderr).to.include("may cancel request 1");
 
-    await succeed(["mesh", "object", operator(), `--out=${statement}`]);
+    await succeed(["mesh", "cancel-recovery", operator(), `--out=${statement}`]);
     await storeApprovals(mesh.validators.slice(0, t - 1), statement);
-    expect(await refused("object", statement)).to.include("not-approved");
+    expect(await refused("cancel-recovery", statement)).to.include("not-approved");
     await approve(t, statement);
-    await succeed(["mesh", "object", operator(), `--statement=${statement}`]);
+    await succeed(["mesh", "cancel-recovery", operator(), `--statement=${statement}`]);
     expect(await recovery.queryFilter(recovery.filters.RecoveryCancelled(1))).to.have.length(1);
     expect((await command(["mesh", "recover", operator()]).ended).stderr).to.include(
       "the committee cancelled request 1",
     );
-    const again = await command(["mesh", "object", operator(), `--out=${statement}`]).ended;
+    const again = await command(["mesh", "cancel-recovery", operator(), `--out=${statement}`]).ended;
     expect(again.stderr).to.include("already cancelled request 1");
     expect(await groupKeys.generation()).to.equal(generation);
   });
@@ -195,7 +195,7 @@ describe("governance of a swarm of processes", () => {
     expect(await back.agent.refreshBundle()).to.equal(false);
     expect(back.agent.trust?.generation).to.equal(generation);
     await back.agent.close();
-    await succeed(["device", "recover", `--data=${device.path}`, `--certificate=${fingerprint}`]);
+    await succeed(["device", "recover", `--data=${device.path}`, `--fingerprint=${fingerprint}`]);
     const again = await openDevice(device.path, PASSPHRASE);
     const certificate = await again.agent.enrol({ attempts: 20, x509: false });
     const backwards = await codeOf(again.agent.adoptBundle(old));

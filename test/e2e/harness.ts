@@ -176,7 +176,7 @@ export class ScenarioMesh {
         `--chain-id=${LOCAL_CHAIN_ID}`,
         "--own-node",
         "--confirmations=1",
-        `--registrar=${grant}`,
+        `--initial-grant=${grant}`,
         "--member",
         ...this.validators.map(({ place }) => join(place.folder, "member.json")),
       ],

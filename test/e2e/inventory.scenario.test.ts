@@ -208,7 +208,7 @@ describe("a fleet from a spreadsheet", () => {
 
   withTool("script", "a real terminal", () => {
     it("revokes nothing that is not confirmed at a terminal", async () => {
-      const words = [process.execPath, MAIN, ...withFolder(["revoke", "--index", certificateOf(FAITHFUL)])];
+      const words = [process.execPath, MAIN, ...withFolder(["revoke", "--device", certificateOf(FAITHFUL)])];
       const env = { ...process.env, SWARMKEEP_PASSPHRASE: PASSPHRASE };
       const child = spawn("script", ["-qec", words.map(shellWord).join(" "), "/dev/null"], { env });
       guarded(child);

@@ -143,7 +143,7 @@ describe("rotation of the committee", function () {
     // The command computes each weight again, and refuses those that do not follow from quality and reputation.
     for (const { weight, units } of candidates) expect(weight).to.be.within(1, units);
     const [member = ""] = await mesh.ledger.contracts.groupKeys.committee();
-    const { served } = (await told("validator", "history", "--validator", member)) as { served: { seat: number }[] };
+    const { served } = (await told("validator", "history", "--account", member)) as { served: { seat: number }[] };
     expect(served).to.have.length.of.at.least(1);
   }
 

@@ -49,7 +49,7 @@ describe("keys in shards in a swarm of processes", () => {
   const shards = (name: string, ...words: string[]): string[] => ["shards", name, "--data", registrar, ...words];
   const ofFleet = (name: string, ...words: string[]): string[] => shards(name, "--fleet", fleetId, ...words);
   const own = (name: string, ...words: string[]): string[] => ["device", name, "--data", device, ...words];
-  const generate = (): string[] => ofFleet("generate", "--one-time-keys", "4", "--valid", "2h");
+  const generate = (): string[] => ofFleet("generate", "--one-time-keys", "4", "--lifetime", "2h");
 
   before(async () => {
     mesh = await sharedMesh();
@@ -98,7 +98,7 @@ describe("keys in shards in a swarm of processes", () => {
     await writeFile(file("firmware"), "release 7");
     const signed = await succeed(own("sign", file("firmware"), "--out", file("signature"), "--offline"));
     const root = /--one-time-root ([0-9a-f]{64})/.exec(signed)?.[1] ?? "";
-    const verify = ["shards", "verify", file("firmware"), "--signature", file("signature"), "--root", root];
+    const verify = ["shards", "verify", file("firmware"), "--signature", file("signature"), "--one-time-root", root];
     expect(await succeed(verify)).to.contain("key 0 of 4");
     const onMesh = await succeed([...verify.slice(0, -2), "--mesh", mesh.meshFile, `--fleet=${fleetId}`]);
     expect(onMesh).to.contain(`device       ${fleet.batch.facts.base} of fleet ${fleetId}`);
@@ -218,7 +218,7 @@ describe("keys in shards in a swarm of processes", () => {
     expect(await readdir(device)).to.not.include("shards.cbor");
     await rm(join(device, "shard-exclusion"));
     expect(await refused(own("reconstruct"), "revoked")).to.contain("a revocation is permanent");
-    const again = await succeed(["revoke", "--data", registrar, "--index", String(index)]);
+    const again = await succeed(["revoke", "--data", registrar, "--device", `index:${index}`]);
     expect(again.trim(), "asked for again it costs nothing").to.equal(`before       ${index}: already revoked`);
   });
 

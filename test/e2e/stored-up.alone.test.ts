@@ -157,7 +157,7 @@ function scenario(storedBy: Version): void {
 
   it("decrypts ciphertexts of both versions of its transit key", async () => {
     const [port] = await freePorts(1);
-    await mesh.serve("customer", "keys", "agent", "--socket", mesh.file("socket"), "--vault", String(port));
+    await mesh.serve("customer", "keys", "run", "--socket", mesh.file("socket"), "--vault", String(port));
     const [token = ""] = (await readFile(mesh.file("customer", "vault-tokens"), "utf8")).split("\n");
     const ciphertexts = (await textOf("transit-orders.txt")).split("\n");
     expect(ciphertexts.map((text) => text.split(":")[1])).to.deep.equal(["v1", "v2"]);

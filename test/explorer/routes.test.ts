@@ -41,7 +41,7 @@ describe("the description of the explorer's API", () => {
     expect(VIEWS.map(({ manifest }) => manifest.name)).to.have.members(folders);
   });
 
-  it("keeps the explorer's API paths of all released versions", () => {
+  it("keeps the explorer's API paths of the last release", () => {
     expect(releasedRoutes("explorer")).to.have.length.above(70);
     // This server has no registrar, and so no private view.
     const unserved = VIEWS.filter(({ manifest }) => manifest.isPrivate).flatMap((view) => view.routes);

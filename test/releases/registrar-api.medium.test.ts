@@ -1,4 +1,4 @@
-/** Clients that were generated for a released version keep working. A line of the list is removed only with a new major version. */
+/** Clients that were generated for the last release keep working. A line leaves the list only with a line in the upgrade checklist. */
 import { readFileSync } from "node:fs";
 
 import { expect } from "chai";
@@ -10,7 +10,7 @@ const RELEASED = readFileSync(new URL("registrar-api.txt", import.meta.url), "ut
   .split(/\r?\n/);
 
 describe("the registrar's API", () => {
-  it("keeps the routes, fields and values of all released versions", () => {
+  it("keeps the routes, fields and values of the last release", () => {
     const present = new Set(apiSurface());
     expect(RELEASED).to.have.length.above(300);
     expect(RELEASED.filter((line) => !present.has(line))).to.deep.equal([]);

@@ -48,7 +48,7 @@ function optionRow(option: Option): string {
 }
 
 function optionTable(options: readonly Option[]): string {
-  return ["| option | |", "|---|---|", ...options.filter(({ hidden }) => !hidden).map(optionRow), ""].join("\n");
+  return ["| option | |", "|---|---|", ...options.map(optionRow), ""].join("\n");
 }
 
 function argumentText(argument: Argument): string {

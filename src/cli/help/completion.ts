@@ -4,7 +4,7 @@
  */
 import type { Argument, Command, Option } from "commander";
 
-import { commandsFrom, optionsOf, wordsOf } from "./help.js";
+import { commandsFrom, wordsOf } from "./help.js";
 
 /** The values that a shell can offer: paths, names of contexts, listed words, or nothing. */
 type Values = "file" | "folder" | "context" | "none" | readonly string[];
@@ -50,7 +50,7 @@ const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 function bash(program: Command): string {
   const kind = (values: Values): string => (typeof values === "string" ? values : `=${values.join(",")}`);
   const valued = (command: Command): string[] =>
-    optionsOf(command).flatMap((option) => {
+    command.options.flatMap((option) => {
       const values = valuesOf(option);
       return values === undefined ? [] : [`${option.long}${option.variadic ? "..." : ""}:${kind(values)}`];
     });
@@ -58,7 +58,7 @@ function bash(program: Command): string {
     const own = command === program ? [] : [command];
     const fields = {
       commands: command.commands.map((one) => one.name()),
-      flags: flagsOf(own.flatMap(optionsOf)),
+      flags: flagsOf(own.flatMap(({ options }) => options)),
       valued: own.flatMap(valued),
       operands: [kind(anyOperand(command))],
     };
@@ -70,7 +70,7 @@ _swarmkeep_describe() {
   case $1 in
 ${cases.join("\n")}
   esac
-  flags+=${quoted(` ${flagsOf(optionsOf(program)).join(" ")} --help`)}
+  flags+=${quoted(` ${flagsOf(program.options).join(" ")} --help`)}
   valued+=${quoted(` ${valued(program).join(" ")}`)}
 }
 
@@ -136,7 +136,7 @@ function zsh(program: Command): string {
     `${operand.variadic ? "*" : operand.required ? "" : ":"}:${escaped(operand.name())}:${action(operandValues(operand))}`;
   const nameOf = (command: Command): string => `_${pathOf(command).replaceAll(" ", "__")}`;
   const functions = commandsFrom(program).map((command) => {
-    const options = command === program ? [] : optionsOf(command).map(optionSpec);
+    const options = command === program ? [] : command.options.map(optionSpec);
     const specs = ["$_swarmkeep_globals", ...options.map(quoted)];
     if (command.commands.length === 0) {
       const operands = command.registeredArguments.map(operandSpec).map(quoted);
@@ -154,7 +154,7 @@ function zsh(program: Command): string {
   esac
 }`;
   });
-  const globals = [...optionsOf(program).map(optionSpec), "--help[explain the command]"];
+  const globals = [...program.options.map(optionSpec), "--help[explain the command]"];
   return `#compdef swarmkeep
 typeset -ga _swarmkeep_globals=(\n  ${globals.map(quoted).join("\n  ")}\n)
 
@@ -182,7 +182,7 @@ function fish(program: Command): string {
       : `-f -a ${text(values.join(" "))}`;
   const lines = commandsFrom(program).flatMap((command) => {
     const at = `complete -c swarmkeep -n '__swarmkeep_at ${pathOf(command)}'`;
-    const options = optionsOf(command).map((option) => {
+    const options = command.options.map((option) => {
       const values = valuesOf(option);
       const start = `${command === program ? "complete -c swarmkeep" : at} -l ${option.long?.slice(2)}`;
       return `${start}${values === undefined ? "" : ` -r ${offer(values)}`} -d ${text(brief(option.description))}`;
@@ -194,7 +194,7 @@ function fish(program: Command): string {
       ...(operands === "none" ? [] : [`${at} ${offer(operands)}`]),
     ];
   });
-  const valued = flagsOf(optionsOf(program).filter((option) => valuesOf(option) !== undefined));
+  const valued = flagsOf(program.options.filter((option) => valuesOf(option) !== undefined));
   return `# fish completion for swarmkeep
 set -g __swarmkeep_commands ${commandsFrom(program).map(pathOf).map(text).join(" ")}
 

@@ -1,5 +1,5 @@
 /** The text of `--help`, and the view of the commands that it shares with completion and the manual pages. */
-import type { Command, Option } from "commander";
+import type { Command } from "commander";
 
 import { EXAMPLES } from "./examples.js";
 
@@ -78,11 +78,6 @@ export function commandsFrom(command: Command): Command[] {
   return [command, ...command.commands.flatMap(commandsFrom)];
 }
 
-/** Returns a command's own options without their former spellings. */
-export function optionsOf(command: Command): Option[] {
-  return command.options.filter(({ hidden }) => !hidden);
-}
-
 /** Returns a command's examples. For a group, returns only the first example of its commands. */
 export function examplesOf(command: Command): string[] {
   if (command.parent === null) return ["swarmkeep up"];
@@ -108,15 +103,6 @@ export function sectionsOf(group: Command): Map<string, Command[]> {
   return sections;
 }
 
-/** Returns the name of a command with its operands, without aliases: they are former spellings. */
-export function termOf(command: Command): string {
-  const operands = command.registeredArguments.map((operand) => {
-    const name = `${operand.name()}${operand.variadic ? "..." : ""}`;
-    return operand.required ? `<${name}>` : `[${name}]`;
-  });
-  return [command.name(), ...(command.options.length === 0 ? [] : ["[options]"]), ...operands].join(" ");
-}
-
 /** Returns the help of a command. @param error whether it goes to the standard error, which has a width of its own */
 export function helpOf(command: Command, error = false): string {
   const sections = sectionsOf(command);
@@ -125,7 +111,6 @@ export function helpOf(command: Command, error = false): string {
   command.configureHelp({
     showGlobalOptions: true,
     commandUsage: () => ["swarmkeep", ...wordsOf(command), command.usage()].join(" "),
-    subcommandTerm: termOf,
     visibleCommands: () => [...sections.values()].flat(),
     groupItems: (_, visible, headingOf) => standard.groupItems(visible, visible, headingOf),
     optionDescription: (option) => `${standard.optionDescription(option)}${option.mandatory ? " (required)" : ""}`,

@@ -2,7 +2,7 @@
 import type { Command, Option } from "commander";
 
 import { packageVersion } from "../../base/runtime/version.js";
-import { commandsFrom, examplesOf, optionsOf, sectionsOf, wordsOf } from "./help.js";
+import { commandsFrom, examplesOf, sectionsOf, wordsOf } from "./help.js";
 
 /** Meanings of the exit codes, from 0 on (src/base/runtime/errors.ts). */
 export const EXIT_CODES = [
@@ -56,7 +56,7 @@ function pageOf(command: Command, program: Command, date: string): string {
       operands.flatMap((operand) => item(operand.name(), help.argumentDescription(operand))),
     ),
     ...section("COMMANDS", commands),
-    ...section("OPTIONS", [...new Set([command, program])].flatMap(optionsOf).flatMap(option)),
+    ...section("OPTIONS", [...new Set([command, program])].flatMap(({ options }) => options).flatMap(option)),
     ...section("EXIT STATUS", command === program ? EXIT_CODES.flatMap((text, code) => item(String(code), text)) : []),
     ...section("EXAMPLES", [".nf", ...examplesOf(command).map(roff), ".fi"]),
     ...section("SEE ALSO", command.parent === null ? [] : [`.BR ${roff(nameOf(command.parent))} (1)`]),

@@ -79,7 +79,6 @@ export function tpmOption(): Option {
 
 export function registerCertificateCommands(group: Command): void {
   withEndorsementOption(withEvidenceOptions(withCertificateOptions(group.command("enroll"))))
-    .alias("enrol")
     .description("request this device's certificate from the committee")
     .option("--bundle <file>", "initial trust bundle")
     .option("--validator <host:port>", "validator to ask for a bundle; can be repeated", collectValidator)

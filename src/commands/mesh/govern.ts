@@ -29,9 +29,8 @@ import { meshPathOf, withPayer } from "./proposer.js";
 
 export function registerGovernance(group: Command): void {
   for (const kind of PROPOSAL_KINDS.filter(({ command }) => command.isCustom !== true)) {
-    const { name, alias, description, options } = kind.command;
+    const { name, description, options } = kind.command;
     const command = group.command(name).description(description);
-    if (alias !== undefined) command.alias(alias);
     for (const option of options) command.option(...option);
     if (kind.isPermanent) command.option(...YES);
     command

@@ -101,12 +101,11 @@ export function registerVerify(group: Command): void {
 }
 
 async function verify(context: CommandContext, options: VerifyOptions, file = ""): Promise<void> {
-  const { mesh, used } = options;
-  const root = oneTimeRootOf(options);
+  const { mesh, used, oneTimeRoot: root } = options;
   // The bundle may come through a pipe, which can be read only once.
   let trusted: Promise<CommandTrust> | undefined;
   const trustOf = (): Promise<CommandTrust> => (trusted ??= commandTrust(context, options));
-  const expected = await expectationsOf(context, options, root, trustOf);
+  const expected = await expectationsOf(context, options, trustOf);
   const signed = await readSignature(options.signature);
   const digest = await messageDigest(createReadStream(file) as AsyncIterable<Uint8Array>).catch((cause: unknown) => {
     throw unreadable(file, cause);
@@ -182,19 +181,13 @@ function usesBundle(options: VerifyOptions): boolean {
   return (options.proof ?? options.bundle ?? options.validator) !== undefined;
 }
 
-/** Without a bundle, `--root` is the former name of `--one-time-root`. */
-function oneTimeRootOf(options: VerifyOptions): string | undefined {
-  return options.oneTimeRoot ?? (usesBundle(options) ? undefined : options.root);
-}
-
 /** @throws SwarmkeepError `option-conflict` */
 async function expectationsOf(
   context: CommandContext,
   options: VerifyOptions,
-  root: string | undefined,
   trustOf: () => Promise<CommandTrust>,
 ): Promise<SignerOptions> {
-  const { mesh, device, fleet, scope, retiredKeys, receivedAt } = options;
+  const { mesh, device, fleet, scope, retiredKeys, receivedAt, oneTimeRoot: root } = options;
   if ([mesh !== undefined, usesBundle(options), root !== undefined].filter(Boolean).length !== 1) {
     throw conflict("exactly one of --mesh, a bundle with a revocation proof, and --one-time-root is required");
   }

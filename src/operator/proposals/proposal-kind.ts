@@ -56,8 +56,6 @@ export interface ProposalCommand {
   readonly name: string;
   /** Whether the command does more than to propose and submit, and is therefore registered by its own file. */
   readonly isCustom?: boolean;
-  /** A former name. */
-  readonly alias?: string;
   readonly description: string;
   /** Flags, their description and default. `--out` and `--statement` are added to every kind. */
   readonly options: readonly (readonly [flags: string, description: string, byDefault?: string])[];

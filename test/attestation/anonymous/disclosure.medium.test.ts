@@ -141,12 +141,12 @@ describe("disclosure of single measurements", () => {
       swarmkeep(["attest", ...words, "--data", file("device")], { SWARMKEEP_PASSPHRASE: PASSPHRASE, HOME: folder });
     const made = await run("disclose", "--claim", file("kernel"), "--out", file("shown"));
     expect(made.code, made.stderr).to.equal(0);
-    const { stdout } = await run("verify-claims", file("shown"), "--index=257", "--policy", file("policy.json"));
+    const { stdout } = await run("verify-claims", file("shown"), "--device=257", "--policy", file("policy.json"));
     expect(stdout).to.contain(`${file("kernel")}  ${hex(digestOf("kernel 1"))}`);
     for (const [words, problem] of [
-      [["--index=258", "--policy", file("policy.json")], "other-device"],
-      [["--index=257", "--policy", file("other.json")], "other-policy"],
-      [["--index=257"], "--policy"],
+      [["--device=258", "--policy", file("policy.json")], "other-device"],
+      [["--device=257", "--policy", file("other.json")], "other-policy"],
+      [["--device=257"], "--policy"],
       [["--policy", file("policy.json")], "--device"],
     ] as const) {
       expect((await run("verify-claims", file("shown"), ...words)).stderr).to.contain(problem);

@@ -70,7 +70,7 @@ describe("attest", () => {
     expect(await succeed(...measured, "--policy", file("policy.json"))).to.match(/the machine satisfies the policy/);
     const record = join(file("device"), "attestation.cbor");
     const verify = (index: number, policy = "policy.json") =>
-      ["verify", record, `--index=${index}`, "--policy", file(policy)] as const;
+      ["verify", record, `--device=${index}`, "--policy", file(policy)] as const;
     expect(await succeed(...verify(257))).to.match(/^accepted\n +satisfied +true/);
     expectSentence(await attest(...verify(257, "other.json")), "refused", "other-policy");
     expectSentence(await attest(...verify(258)), "refused", "other-device");

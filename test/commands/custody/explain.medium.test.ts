@@ -108,17 +108,19 @@ describe("swarmkeep keys explain", () => {
     const identify = ["identify", "--account", wallet.address, "--until", until];
     const [text = ""] = (await other(...identify)).stdout.split("\n");
     expectSentence(
-      await other(...identify, "--signature", wallet.signMessageSync(`${text} `)),
+      await other(...identify, "--account-signature", wallet.signMessageSync(`${text} `)),
       "refused",
       "custody-grant",
     );
     expectSentence(await other("sign", "shared", file), "refused", "custody-user");
-    expect((await other(...identify, "--signature", wallet.signMessageSync(text))).stdout).to.contain("account:0x");
+    expect((await other(...identify, "--account-signature", wallet.signMessageSync(text))).stdout).to.contain(
+      "account:0x",
+    );
     const { stdout: signature } = await other("sign", "shared", file);
     expect(await json("verify", "shared", file, signature.trim())).to.deep.equal({ valid: true });
     const pin = String((await json("identify"))["user"]);
     const own = wallet.signMessageSync(text.replace(/0x\w+/, pin));
-    expectSentence(await keys(...identify, "--signature", own), "usage", "client-owns-keys");
+    expectSentence(await keys(...identify, "--account-signature", own), "usage", "client-owns-keys");
   });
 
   it("asks for either custodians or their number, and refuses a count that no key can have", async () => {

@@ -232,7 +232,7 @@ describe("swarmkeep keys", () => {
   });
 
   it("serves the transit API of Vault beside the SSH agent until it is stopped", async () => {
-    const words = ["keys", "agent", "--json", "--vault", "0", "--socket", join(folder, "own.sock")];
+    const words = ["keys", "run", "--json", "--vault", "0", "--socket", join(folder, "own.sock")];
     const child = spawn(process.execPath, [MAIN, ...words, "--data", join(folder, "client")], {
       env: { PATH: process.env["PATH"], SWARMKEEP_PASSPHRASE: PASSPHRASE },
       stdio: ["ignore", "pipe", "ignore"],

@@ -181,6 +181,6 @@ describe("refusals of custodians", () => {
     expect(signed.map(({ user }) => user)).to.deep.equal([`0x${client.pin}`]);
     expect((await run("other", "audit", "shared")).stdout).to.include("The logs are complete and agree.");
     expectSentence(await run("other", "audit", "shared", "--since", "2026-31-12"), "usage", "bad-time");
-    expectSentence(await run("other", "audit", "shared", "--anchor"), "usage", "no-directory");
+    expectSentence(await run("other", "audit", "shared", "--to-ledger"), "usage", "no-directory");
   });
 });

@@ -57,7 +57,7 @@ describe("fleet and revoke", () => {
     const hostNames = (...words: string[]): ReturnType<typeof swarmkeep> =>
       swarmkeepInProcess(["fleet", "host-names", "1", "--data", registrar, ...words]);
     for (const pattern of ["a**", "*.swarm.internal", "a b"]) {
-      expectSentence(await hostNames("--allow", pattern), "usage", "bad-pattern");
+      expectSentence(await hostNames("--allow-name", pattern), "usage", "bad-pattern");
     }
     expect((await hostNames("--drop", "--refuse")).code).not.to.equal(0);
   });
@@ -87,19 +87,25 @@ describe("fleet and revoke", () => {
   });
 
   it("refuse a wrong passphrase", async () => {
-    const outcome = await swarmkeep(["revoke", "--index", "1", "--data", registrar], { SWARMKEEP_PASSPHRASE: "wrong" });
+    const outcome = await swarmkeep(["revoke", "--device", "index:1", "--data", registrar], {
+      SWARMKEEP_PASSPHRASE: "wrong",
+    });
     expectSentence(outcome, "environment", "wrong-passphrase");
   });
 
   it("refuse reasons that are not permanent, and a hold with a release", async () => {
     const revoke = (...words: string[]): ReturnType<typeof swarmkeep> =>
-      swarmkeepInProcess(["revoke", "--index", "1", "--data", registrar, ...words]);
+      swarmkeepInProcess(["revoke", "--device", "index:1", "--data", registrar, ...words]);
     expectSentence(await revoke("--reason", "certificateHold"), "usage", "bad-reason");
     expectSentence(await revoke("--hold", "--release"), "usage", "option-conflict");
   });
 
   it("name the folder without a registrar", async () => {
-    expectSentence(await swarmkeepInProcess(["revoke", "--index", "1", "--data", folder]), "usage", "no-registrar");
+    expectSentence(
+      await swarmkeepInProcess(["revoke", "--device", "index:1", "--data", folder]),
+      "usage",
+      "no-registrar",
+    );
   });
 });
 

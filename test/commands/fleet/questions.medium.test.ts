@@ -203,10 +203,10 @@ describe("a device on the command line", () => {
     return devices.map(({ index }) => index);
   }
 
-  it("is an index after --index, as in the releases, also if that is the serial number of another device", async () => {
+  it("is an index after `index:`, also if that is the serial number of another device", async () => {
     expect(await indexesOf("revoke --device 9000")).to.deep.equal([4]);
-    expect(await indexesOf("revoke --index 9000 4 --index 0")).to.deep.equal([9_000, 4, 0]);
-    expect(await indexesOf("fleet export lamps --index 4 SN-0419 002")).to.deep.equal([4, 2, 1]);
+    expect(await indexesOf("revoke --device index:9000 index:4 --device index:0")).to.deep.equal([9_000, 4, 0]);
+    expect(await indexesOf("fleet export lamps --device index:4 SN-0419 002")).to.deep.equal([4, 2, 1]);
   });
 
   it("is found by its index in a folder with a damaged file", async () => {
@@ -214,7 +214,7 @@ describe("a device on the command line", () => {
     await mkdir(join(folder, "serials"));
     for (const file of ["serials/1.json", "batches/lamps/inventory.bin"]) {
       await writeFile(join(folder, file), "{");
-      expect(await indexesOf("revoke --index 4", folder), file).to.deep.equal([4]);
+      expect(await indexesOf("revoke --device index:4", folder), file).to.deep.equal([4]);
     }
     expect(await codeOf(indexesOf("revoke --device 4", folder))).to.equal("inventory-damaged");
   });
@@ -222,7 +222,6 @@ describe("a device on the command line", () => {
   it("is refused if it is ambiguous, before the ledger is asked", async () => {
     for (const words of [
       ["revoke", "--device", "index:0", "4"],
-      ["revoke", "--index", "003"],
       ["revoke", "--hold", "--device", "003"],
       ["shards", "delegate", "--fleet", "1", "--out", join(path, "key"), "--device", "twin"],
       ["shards", "open", "sealed", "--out", join(path, "opened"), "--device", "twin"],

@@ -121,14 +121,10 @@ describe("the bundle and proof for a joint signature", () => {
       swarmkeepInProcess(["shards", "verify", file("log"), "--signature", file("log.sig"), ...words], variables);
     const pinned = ["--fleet", "1", "--root", hex(tls.mesh.rootFingerprint)];
     const offline = [...pinned, "--bundle", file("bundle"), "--proof", file("proof")];
-    for (const words of [
-      offline,
-      [...pinned, ...validator()],
-      ["--one-time-root", oneTimeRoot],
-      ["--root", oneTimeRoot],
-    ]) {
+    for (const words of [offline, [...pinned, ...validator()], ["--one-time-root", oneTimeRoot]]) {
       expect(await inContext(...words), words.join(" ")).to.include({ stderr: "", code: 0 });
     }
+    expectSentence(await inContext("--root", oneTimeRoot), "usage", "option-unused");
     expect((await inContext("--fleet=1")).stderr).to.contain("context-mesh");
     expect((await inContext("--fleet=1", "--mesh", file("typed-mesh"))).stderr).to.contain("typed-mesh");
     expectSentence(await inContext("--mesh", file("typed-mesh"), ...offline), "usage", "option-conflict");
@@ -139,7 +135,15 @@ describe("the bundle and proof for a joint signature", () => {
     const twice = async (name: string) => (await verify("--bundle", file(name), "--proof", file(name))).stderr;
     expect(await twice("bundle")).to.contain(`${file("bundle")} is not a revocation proof`);
     expect(await twice("proof")).to.contain(`${file("proof")} is not a trust bundle`);
-    const { stderr } = await run("shards", "verify", file("log"), "--signature", file("proof"));
+    const { stderr } = await run(
+      "shards",
+      "verify",
+      file("log"),
+      "--signature",
+      file("proof"),
+      "--fleet=1",
+      ...validator(),
+    );
     expect(stderr).to.contain(`${file("proof")} is not a one-time signature`);
     await swarmkeepInProcess(["shards", "owner-key", "--out", file("key")]);
     const opened = await swarmkeepInProcess([

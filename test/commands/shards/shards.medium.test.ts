@@ -44,7 +44,16 @@ describe("swarmkeep shards", () => {
     await writeFile(file("signature"), signature);
     const root = Buffer.from(oneTimeRoot(seed, COUNT, KEY_TYPE.ed25519)).toString("hex");
     const verify = (what: string, under: string, ...rest: string[]) =>
-      swarmkeepInProcess(["shards", "verify", file(what), "--signature", file("signature"), "--root", under, ...rest]);
+      swarmkeepInProcess([
+        "shards",
+        "verify",
+        file(what),
+        "--signature",
+        file("signature"),
+        "--one-time-root",
+        under,
+        ...rest,
+      ]);
 
     const good = await verify("firmware", root, "--used", file("used.json"));
     expect(good.stderr).to.equal("");
@@ -97,7 +106,7 @@ describe("swarmkeep shards", () => {
     expectSentence(await swarmkeepInProcess(holder), "usage", "missing-mandatory-option-value");
     expectSentence(await swarmkeepInProcess([...holder, "--listen", "nowhere"]), "usage", "bad-endpoint");
     expectSentence(
-      await swarmkeepInProcess([...holder, "--listen", "127.0.0.1:1", "--quota", "0"]),
+      await swarmkeepInProcess([...holder, "--listen", "127.0.0.1:1", "--capacity", "0"]),
       "usage",
       "bad-number",
     );
@@ -122,7 +131,7 @@ describe("swarmkeep shards", () => {
     expect((await swarmkeepInProcess(custodian)).stdout).to.match(
       /custodian run .*keys create .*--custodian 0x\w{64}@127.0.0.1:1$/m,
     );
-    const again = await swarmkeepInProcess([...holder, "--quota", "5000"]);
+    const again = await swarmkeepInProcess([...holder, "--capacity", "5000"]);
     expect([again.code, again.stdout], "a second run keeps the key").to.deep.equal([
       0,
       made.stdout.replace(/^network.*\n/m, ""),

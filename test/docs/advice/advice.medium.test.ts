@@ -16,7 +16,7 @@ const UNREAD =
 /** Programs with options of their own. */
 const OTHER_PROGRAMS = /^scripts\/tooling\/(?!docs\/)|^src\/demo\/simulate/;
 const FOR_CONTRIBUTORS = /^(CONTRIBUTING|docs\/internals|test\/)/;
-const WITH_FORMER_SPELLINGS = /^CHANGELOG|^docs\/upgrades|cli-conventions|former-spellings/;
+const LISTS_OF_CHANGES = /^CHANGELOG|^docs\/upgrades/;
 
 const read = (path: string): string => readFileSync(path, "utf8");
 
@@ -54,7 +54,7 @@ describe("advice", () => {
 
   function faultsOf(file: string, content: string): Fault[] {
     const isPage = file.endsWith(".md");
-    const origin = { printedBy: printers.get(file), isPage, isHistory: WITH_FORMER_SPELLINGS.test(file) };
+    const origin = { printedBy: printers.get(file), isPage, isHistory: LISTS_OF_CHANGES.test(file) };
     const isVariable = (name: string): boolean =>
       variables.ofProgram.has(name) || (isPage && variables.ofTests.has(name));
     const isOfRunner = ({ word }: Fault): boolean =>

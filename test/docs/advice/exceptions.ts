@@ -43,10 +43,11 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "docs/protocol/ledger.md": "of",
   "src/chain/roster.ts": "replacement",
 
-  // Options that were removed.
-  "docs/upgrades/checklist.md": "--require-origin --accept-forged --refuse-ended",
+  // Options and commands that were removed.
+  "docs/upgrades/checklist.md":
+    "--require-origin --accept-forged --refuse-ended agent serve enrol object --expires-in --expires --valid --age --index",
 
-  // A former spelling, and options of a command that the text does not name.
+  // Options of a command that the text does not name.
   "docs/internals/common-changes.md": "--collect",
   "src/commands/invitations/join-as-registrar.ts": "--chain-endpoint --chain-listen",
   "src/operator/mesh/founding-steps.ts": "--member",

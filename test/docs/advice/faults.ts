@@ -10,7 +10,7 @@ export interface Origin {
   readonly printedBy?: readonly Command[] | undefined;
   /** Pages abbreviate steps in their prose, since their blocks have the whole lines. */
   readonly isPage?: boolean;
-  /** Whether the text describes earlier versions, and may use their spellings. */
+  /** Whether the text lists changes, so that the options of a sentence need not belong to the commands that it names. */
   readonly isHistory?: boolean;
 }
 
@@ -72,9 +72,7 @@ export class AdviceChecker {
       const owners = isAttributed ? [...named, ...(origin.printedBy ?? [])] : [this.#program];
       return [
         ...lines.flatMap(({ faults }) => faults),
-        ...bare.flatMap((one) =>
-          this.#optionFaults(one.words[0] === KIND_OF_DEVICES ? [this.#program] : owners, one, origin),
-        ),
+        ...bare.flatMap((one) => this.#optionFaults(one.words[0] === KIND_OF_DEVICES ? [this.#program] : owners, one)),
       ].map(({ word, problem }) => ({ word, problem: `${problem}, in: ${sentence.trim()}` }));
     });
   }
@@ -98,12 +96,12 @@ export class AdviceChecker {
       if (isValue || word === "help" || this.#program.options.some(({ long }) => long === word)) continue;
       if (command.commands.length === 0 || !isPlain(word)) break;
       const inner = subcommand(command, word);
-      if (inner === undefined || (inner.name() !== word && !origin.isHistory)) {
+      if (inner === undefined) {
         return { command, faults: [{ word, problem: `${nameOf(command)} has no command ${word}` }] };
       }
       command = inner;
     }
-    const faults = [...this.#optionFaults([command], mention, origin), ...conflictsIn(command, words)];
+    const faults = [...this.#optionFaults([command], mention), ...conflictsIn(command, words)];
     const operands = operandsIn(words, this.#options.get(command)).slice(
       wordsOf(command).length - wordsOf(start).length,
     );
@@ -116,13 +114,11 @@ export class AdviceChecker {
     return { command, faults };
   }
 
-  #optionFaults(owners: readonly Command[], { words, isCode }: Mention, { isHistory }: Origin): Fault[] {
+  #optionFaults(owners: readonly Command[], { words, isCode }: Mention): Fault[] {
     return words.flatMap((word, i) => {
       if (!isOption(word) || word === "--help" || UNCHECKED.test(word)) return [];
       this.seen.options++;
-      const options = owners
-        .flatMap((one) => this.#options.get(one)?.get(word) ?? [])
-        .filter(({ hidden }) => !hidden || isHistory);
+      const options = owners.flatMap((one) => this.#options.get(one)?.get(word) ?? []);
       if (options.length === 0) return [{ word, problem: `${namesOf(owners)} has no option ${word}` }];
       const [value = "", choices] = [words[i + 1], options.map(choicesOf)];
       const isValue = isPlain(value) && (isCode || i + 2 === words.length || isOption(words[i + 2]));

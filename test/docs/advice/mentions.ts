@@ -17,7 +17,7 @@ export interface Mention {
 export const isOption = (word = ""): boolean => /^--[a-z]/.test(word);
 export const isPlain = (word = ""): boolean => /^[a-z][a-zA-Z0-9-]*$/.test(word);
 export const subcommand = (command: Command, word = ""): Command | undefined =>
-  command.commands.find((one) => one.name() === word || one.aliases().includes(word));
+  command.commands.find((one) => one.name() === word);
 
 /** Other ways to start the program. */
 const LAUNCHER =

@@ -23,7 +23,6 @@ export const CANCELLATION = new ProposalKind<"RecoveryCancellation", Cancellatio
   whileMoving: true,
   command: {
     name: "cancel-recovery",
-    alias: "object",
     description: "propose to cancel a recovery; with --statement, collect the committee's signature and submit it",
     options: [],
   },

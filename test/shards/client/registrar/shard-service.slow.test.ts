@@ -246,7 +246,7 @@ describe("the daemon of a fleet's shards", () => {
     const writing = join(world.path, "shards", "1-0-2", ".run.json.0123456789ab.tmp");
     await writeFile(writing, "");
     const commands = [
-      ["revoke", "--hold", "--index", "1"],
+      ["revoke", "--hold", "--device", "index:1"],
       ["shards", "limit", "--device", "2", "--yes"],
       ["shards", "invalidate", "--fleet", "1", "--version", "1", "--yes"],
       ["fleet", "provision", "more", "--identity-keys", "1", "--scope", "geo:u33d"],
