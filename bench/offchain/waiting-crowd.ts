@@ -1,12 +1,11 @@
 /** Scripted clients that wait for lists at one validator, each like a lane of the agent's `ListWatch`. */
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { announcing } from "../../src/base/compat/peer.js";
 import type { Endpoint } from "../../src/base/net/endpoint.js";
 import { backoff } from "../../src/base/runtime/retry.js";
 import { listQuestion } from "../../src/ca/client/list-question.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
-import { WAIT, splitList } from "../../src/ca/core/x509/list-changes.js";
+import { BRIEF, WAIT, splitList } from "../../src/ca/core/x509/list-changes.js";
 import { PUT_OFF, REST, SHORT_WAIT } from "../../src/device/revocation/list-watch.js";
 import { WAIT_SECONDS } from "../../src/device/revocation/wait-servers.js";
 import { BareConnection } from "./bare-connection.js";
@@ -47,7 +46,7 @@ export class WaitingCrowd {
     this.#open.add(connection);
     let [seconds, retryAfter]: [number, number] = [SHORT_WAIT.seconds, 0];
     const get = async (asked: string): Promise<Uint8Array> => {
-      const path = asked === CA_PATH.crl ? asked : announcing("brief-waits", `${asked}&${WAIT}=${seconds}`);
+      const path = asked === CA_PATH.crl ? asked : `${asked}&${WAIT}=${seconds}&${BRIEF}`;
       const answer = await connection.get(path, seconds + 30);
       [seconds, retryAfter] = [WAIT_SECONDS, answer.retryAfter];
       return answer.body;

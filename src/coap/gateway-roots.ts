@@ -60,7 +60,7 @@ export class GatewayRoots implements ChainTrust {
 
   /**
    * Whether certificates under this Ed25519 group key may be passed on: devices can check only the root's signature on
-   * it. A gateway of a released version knows no keys before its first bundle.
+   * it. A gateway whose delivery names no group keys knows none before its first bundle.
    */
   acceptsKey(ed25519: Uint8Array): boolean {
     const known = this.trust ?? this.#delivery.groupKeys;

@@ -20,10 +20,9 @@ import {
 import type { ChainTrust } from "../ca/core/roots/document-kinds.js";
 import { CHAIN_PATH, underRootInForce } from "../ca/core/roots/document-paths.js";
 import { type IssuerName, isIssuerName } from "../ca/core/issuer-name.js";
-import { TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../issuer/core/twin-api.js";
+import { SHORT_TWIN_PATH, TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../issuer/core/twin-api.js";
 import { verifyTwin } from "../issuer/core/twin.js";
 import type { EstServers } from "./est-servers.js";
-import { announcing } from "../base/compat/peer.js";
 import { authoritiesAt } from "../ca/core/roots/overlap.js";
 
 const CHAIN_MILLISECONDS = 60_000;
@@ -64,7 +63,7 @@ export class TwinServers {
   /** @param certificate the verified original */
   twinOf(certificate: Uint8Array): Promise<Uint8Array> {
     const posted = { type: "application/cbor", body: encodeTwinRequest({ certificate }) };
-    return this.#servers.askAny({ path: announcing("short-twins", TWIN_PATH.twin), posted }, async (body) => {
+    return this.#servers.askAny({ path: SHORT_TWIN_PATH, posted }, async (body) => {
       const { twin, issuer } = decodeTwinAnswer(body);
       if (!(await this.#chain()).issuers.some(({ number }) => number === issuer)) this.#cached = undefined;
       const { issuers } = await this.#chain();

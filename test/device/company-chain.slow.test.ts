@@ -41,7 +41,7 @@ describe("a device of a mesh under a company's root", () => {
   let twins: TwinMesh;
   let device: TestDevice;
   let folder: string;
-  /** Each member's version; a member without one runs an earlier program. */
+  /** Each member's version; a member without one lacks the route. */
   let held: (CompanyChain | undefined)[];
   let requests: number;
   const cleanUp: (() => unknown)[] = [];
@@ -191,7 +191,7 @@ describe("a device of a mesh under a company's root", () => {
     expect(await shown()).to.contain("notAfter");
   });
 
-  it("follows a renewal and a removal, also among earlier programs, and takes no replayed or forged chain", async () => {
+  it("follows a renewal and a removal, also among members without a chain, and takes no replayed or forged chain", async () => {
     await start();
     const first = publish(await version());
     await device.agent.enrol();

@@ -118,6 +118,8 @@ export type Misbehaviour =
   | "wrong-key"
   | "garbage"
   | "refuses"
+  | "ignores-ahead"
+  | "omits-news"
   | "overloaded"
   | "busy"
   | "busy-for-ever"
@@ -152,8 +154,8 @@ export class Validator {
   readonly spki: Uint8Array;
   readonly pin: Uint8Array;
   misbehaviour: Misbehaviour | undefined;
-  /** Whether it is of Swarmkeep 0.1.0, which does not support commitments in advance. */
-  isOfFirstRelease = false;
+  /** Whether it refuses a late repeat, as if no other member confirmed it. */
+  refusesRepeats = false;
   /** Requested paths in order. */
   readonly calls: string[] = [];
   /** Called before a response is sent. */
@@ -164,7 +166,7 @@ export class Validator {
   joint: ((call: Call) => Promise<Uint8Array>) | undefined;
   /** Handler of the paths of anonymous credentials, if a test has one. */
   credentials: ((call: Call) => Promise<Uint8Array>) | undefined;
-  /** Handler of renewals through one member (`coordinators.ts`). Without it, the validator is one of Swarmkeep 0.3.0. */
+  /** Handler of renewals through one member (`coordinators.ts`). Without it, the validator refuses them. */
   coordinator: ((call: Call) => Promise<Uint8Array>) | undefined;
   readonly signed = new Map<string, Uint8Array>();
   readonly preSharedKeys = new Map<string, Uint8Array>();
@@ -203,7 +205,7 @@ export class Validator {
   handle(asked: Call): Result {
     const [path = "", search] = asked.path.split("?");
     const parameter = new URLSearchParams(search).get(AHEAD) ?? undefined;
-    const ahead = this.isOfFirstRelease ? undefined : parameter;
+    const ahead = this.misbehaviour === "ignores-ahead" ? undefined : parameter;
     const call =
       parameter === undefined && path !== CA_PATH.bundle && path !== CA_PATH.crl && path !== CA_PATH.time
         ? asked
@@ -235,7 +237,7 @@ export class Validator {
       return { body: encodeDrlProof({ ...decoded, signature: new Uint8Array(decoded.signature.length).fill(7) }) };
     }
     if (call.path === CA_PATH.authority) return { body: this.#mesh.ownCertificate() };
-    if (call.path === CA_PATH.link && !this.isOfFirstRelease) return { body: this.#mesh.linkCertificate() };
+    if (call.path === CA_PATH.link) return { body: this.#mesh.linkCertificate() };
     if (call.path === CA_PATH.crl)
       return { body: this.misbehaviour === "delta-crl" ? this.#mesh.deltaCrl() : this.#mesh.crl() };
     if (call.path.startsWith(ATTESTATION_PATH.appraisalPolicy)) {
@@ -262,7 +264,7 @@ export class Validator {
 
   /** Returns the headers of a revocation proof. */
   #news(path: string): Record<string, string> {
-    if (this.isOfFirstRelease) return {};
+    if (this.misbehaviour === "omits-news") return {};
     const mesh = this.#mesh;
     const time = Math.floor(mesh.clock.now() / 1000) + this.timeError;
     const policy = mesh.appraisal && policyNewsFor(mesh.projection(), Number(/(\d+)\?/.exec(path)?.[1]), time);
@@ -292,8 +294,7 @@ export class Validator {
     const signers = mesh.validators.filter(({ signed }) =>
       Buffer.from(message).equals(signed.get(slot) ?? Buffer.of()),
     );
-    if (lateness !== undefined && (this.isOfFirstRelease || 3 * signers.length <= mesh.validators.length))
-      throw lateness;
+    if (lateness !== undefined && (this.refusesRepeats || 3 * signers.length <= mesh.validators.length)) throw lateness;
     const earlier = this.signed.get(slot);
     const isTaken = earlier !== undefined && Buffer.compare(earlier, message) !== 0;
     if (this.misbehaviour === "claims-all-taken") throw refused("serial-taken", "k is taken", { next: 0xffff_ffff });

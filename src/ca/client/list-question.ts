@@ -22,7 +22,7 @@ export function listQuestion(
     const name = names.get(known) ?? listName(parts, nativeSha256);
     names.set(known, name);
     const answer = await get(`${path}?${SINCE}=${name}`);
-    // Static mirrors and older validators ignore `since`, and send the whole CRL in DER.
+    // Static mirrors ignore `since`, and send the whole CRL in DER.
     if (answer[0] === DER.sequence) return verified(answer);
     if (answer.length === 0) return verified(known);
     return verified(applyListChanges(parts.entries, answer) ?? (await get(path)));

@@ -3,7 +3,6 @@
  * uses nothing that the root has signed: the ledger's group key verifies the committee list, and the registry's pins
  * identify the members. Their certificates are not checked, since the root decides whether members can get any.
  */
-import { ifSupported } from "../../base/compat/peer.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { blstBls } from "../../base/runtime/blst.js";
@@ -18,7 +17,6 @@ import {
   verifyCommitteeList,
 } from "../core/committee-list.js";
 import { CA_PATH } from "../core/paths.js";
-import { bundledList } from "./compat/bundled-list.js";
 import { keysInOffice } from "./ledger-trust.js";
 import {
   type Contact,
@@ -58,12 +56,11 @@ function openSigners(ledger: MeshLedger): Promise<Signers> {
 async function newestList(contacts: readonly Contact[], trust: CertificateTrust): Promise<CommitteeList> {
   const answers = await Promise.allSettled(
     contacts.map(async (contact) => {
-      const asked = fetchFrom(contact, CA_PATH.committeeList, COMMITTEE_LIST_LIMITS.maximumLength);
-      const list = (await ifSupported("committee-list", asked)) ?? (await bundledList(contact));
-      return list && verifyCommitteeList(list, trust, blstBls);
+      const list = await fetchFrom(contact, CA_PATH.committeeList, COMMITTEE_LIST_LIMITS.maximumLength);
+      return verifyCommitteeList(list, trust, blstBls);
     }),
   );
-  const lists = answers.flatMap((one) => (one.status === "fulfilled" ? (one.value ?? []) : []));
+  const lists = answers.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
   const [newest] = lists.toSorted((a, b) => b.tick - a.tick);
   if (newest !== undefined) return newest;
   const errors = answers.flatMap((one) => (one.status === "rejected" ? [one.reason as unknown] : []));

@@ -14,7 +14,6 @@ import {
   readFrostSign,
   readShare,
 } from "../../committee/core/api.js";
-import { bareBundleIn, bareIssueAnswerIn } from "./compat/without-ahead.js";
 import { type IssueAnswer, decodeIssueAnswer, encodeIssueAnswer } from "./messages.js";
 
 /** Name of the query parameter. */
@@ -58,8 +57,6 @@ export function encodeIntroduction({ bundle, authority, ahead }: Introduction): 
  */
 export function decodeIntroduction(encoded: Uint8Array): Introduction {
   const value = decodeCbor(encoded, "introduction", LARGE);
-  const bare = bareBundleIn(value, encoded);
-  if (bare !== undefined) return bare;
   const { bundle, authority, ahead } = readIntroduction(value, "introduction");
   return { bundle: bundle ?? undefined, authority: authority ?? undefined, ahead };
 }
@@ -113,8 +110,6 @@ export function encodeAheadAnswer({ answer, shares, next }: AheadAnswer): Uint8A
  */
 export function decodeAheadAnswer(encoded: Uint8Array, hasX509: boolean): AheadAnswer {
   const value = decodeCbor(encoded, "issueAnswer", SMALL);
-  const bare = bareIssueAnswerIn(value, encoded, hasX509);
-  if (bare !== undefined) return bare;
   const { answer, shares, next } = readAheadAnswer(value, "issueAnswer");
   return { answer: decodeIssueAnswer(answer, hasX509), shares, next };
 }

@@ -37,7 +37,7 @@ export interface RequestChannel {
   readonly binding: Uint8Array;
   /** The device whose pre-shared key or certificate opened the channel, if any. */
   readonly device: { readonly index: number; readonly by: "pre-shared-key" | "certificate" } | undefined;
-  /** Whether the agent supports common names chosen by the registrar. Other agents get the default name. */
+  /** Whether the agent supports common names chosen by the registrar. Other agents get an X.509 form only if the device has its default name. */
   readonly takesCommonName?: boolean;
   /** Whether the agent supports profiles. Other agents get an X.509 form only in fleets of the profile `peer`. */
   readonly takesProfile?: boolean;
@@ -174,9 +174,7 @@ function x509ToSign(
   const naming = trust.namingOf?.(index);
   const required = requiredProfile(naming?.profile, notBefore);
   expectProfile(request, required, channel.takesProfile === true);
-  if (commonName !== undefined || channel.takesCommonName === true) {
-    expectChosenName(commonName, expires, chosenName(naming, notBefore));
-  }
+  expectChosenName(request, chosenName(naming, notBefore), channel.takesCommonName === true);
   const { requested, ownNames } = splitNames(x509Names);
   if (ownNames.length > 0) expectOwnNames(ownNames, expires, ownNamesOf(index, naming));
   const fields = { ...certificate, ownNames, commonName };

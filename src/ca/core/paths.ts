@@ -1,5 +1,4 @@
 /** Paths of the CA's routes (docs/protocol/http.md, section 1). */
-import { announcing } from "../../base/compat/peer.js";
 
 export const CA_PATH = {
   bundle: "/v1/bundle",
@@ -76,7 +75,17 @@ export const CA_PATH = {
 } as const;
 
 /** Asks for the bundle with the root history. */
-export const WHOLE_BUNDLE = announcing("root-history", CA_PATH.bundle);
+export const WHOLE_BUNDLE = `${CA_PATH.bundle}?roots=1`;
+
+/**
+ * Returns the path of an agent's certificate request. Its query states that the agent can correct a common name, and
+ * takes an IP address among the offered names. With an X.509 form, it also states that the agent can ask for that form
+ * later, and can correct a profile.
+ * @param ahead the parameter with the agent's commitments (`ahead.ts`)
+ */
+export function issuePath(ahead: string, hasX509: boolean): string {
+  return `${CA_PATH.issue}?${ahead}&common-name&address=1${hasX509 ? "&postpone&profile" : ""}`;
+}
 
 export const FLEET_ISSUER_PATH = {
   /** POST: submits a signed choice. GET: lists all choices, or with `/<fleet>` only that fleet's choice, if any. */

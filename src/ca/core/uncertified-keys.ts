@@ -1,8 +1,27 @@
 /** Refusals of the X.509 form under group keys that the root has yet to certify (docs/protocol/certificates.md, section 3). */
+import { TRANSITION_SECONDS } from "../../base/statements/cose.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import type { GenerationTrust } from "../../committee/core/succession.js";
 import type { CertificateFields } from "./certificate.js";
-import { canWait } from "./compat/waiting-renewals.js";
+
+/** The last part of a certificate's time in which its renewal is not put off. Agents begin with a third left. */
+const URGENT_PART = 1 / 6;
+
+/**
+ * Returns whether the renewal of a certificate can be put off until the root has certified the group keys.
+ *
+ * The agent of 0.6.0 ignores the detail `uncertified`. After `x509-not-offered` it renews the compact form, but deletes
+ * its X.509 certificate with its names, and may never ask for one again. After any other code it keeps both and tries
+ * again. So a renewal is put off while the compact certificate has time left, and then served.
+ */
+function canWait(
+  { generation, notBefore, expires }: CertificateFields,
+  former: GenerationTrust["former"],
+  now: number,
+): boolean {
+  if (now >= expires - URGENT_PART * (expires - notBefore)) return false;
+  return former?.generation !== generation || now < former.since + (1 - URGENT_PART) * TRANSITION_SECONDS;
+}
 
 /**
  * Refuses the X.509 form, unless the request cannot wait and the agent would lose that form. The detail `uncertified`

@@ -1,5 +1,4 @@
 /** Routes of a validator for certificates and revocations (docs/protocol/http.md, section 1). */
-import { announces } from "../../base/compat/peer.js";
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { answerTime } from "../core/signed-time.js";
 import { addressKey } from "../../base/net/addresses.js";
@@ -104,8 +103,8 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
           seat: signingStatus.signer?.seat ?? 0,
           headNumber: heads.newest?.head.number ?? 0,
         };
-        const nodes = announces("ledger-nodes", query) ? signingStatus.nodes : undefined;
-        return announces("condition", query)
+        const nodes = query.has("nodes") ? signingStatus.nodes : undefined;
+        return query.has("condition")
           ? {
               headers: {
                 ...reportHeaders,
@@ -143,9 +142,9 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
         const channel = {
           binding: peer.channelBinding,
           device,
-          takesCommonName: announces("chosen-name", query),
-          takesProfile: announces("profiles", query),
-          dropsX509: !announces("postponed-x509", query),
+          takesCommonName: query.has("common-name"),
+          takesProfile: query.has("profile"),
+          dropsX509: !query.has("postpone"),
         };
         const issued = () => issue(forAgents, body, channel, query.get(AHEAD), signal);
         if (issuing.replication.isPending) await naming.expectCurrent(decodeRequest(body).request);
@@ -167,7 +166,7 @@ export function deviceRoutes(host: IssuingHost, options: DeviceRouteOptions): Ca
           body: answer,
           headers: {
             ...fleetIssuers.headersFor(body),
-            ...naming.headersFor(body, announces("own-address", query)),
+            ...naming.headersFor(body, query.has("address")),
             ...rootHeaders(roots),
           },
         };

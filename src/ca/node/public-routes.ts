@@ -16,7 +16,7 @@ import { FROM } from "../core/bundle-from.js";
 import { encodeSignedDrlHead } from "../core/drl.js";
 import { CA_PATH } from "../core/paths.js";
 import { LIST_HEADER } from "../core/x509/list-changes.js";
-import { getsRootHistory } from "./compat/first-root.js";
+import { getsRootHistory } from "./roots/first-root.js";
 import { currentBundle } from "./issuing/bundle.js";
 import type { IssuingHost } from "./issuing/issuing.js";
 import { expectUnexpiredList } from "./revocation/list-expiry.js";

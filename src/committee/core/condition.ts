@@ -2,7 +2,6 @@
  * A validator's health state and its cause (docs/reference/health.md). Each validator determines its own condition, and tools
  * display it unchanged. A tool makes its own judgement only if the validator does not respond.
  */
-import { announcing } from "../../base/compat/peer.js";
 import { type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { type Reader, boolean, nullable, text, tuple } from "../../base/encoding/reader.js";
 import { visibleText } from "../../base/statements/text.js";
@@ -85,7 +84,7 @@ export function conditionIn({ state, cause, reason }: Readonly<Record<string, un
 }
 
 /** Asks for the status together with the condition and the ledger's votes. */
-export const REPORT_PATH = announcing("ledger-nodes", announcing("condition", PATH.status));
+export const REPORT_PATH = `${PATH.status}?condition=1&nodes=1`;
 export const MAXIMUM_REPORT_BYTES = 12_288;
 
 export interface StatusReport extends Status {

@@ -28,7 +28,6 @@ import { isSameKey } from "../../base/encoding/same-key.js";
 import { ATTESTATION_PATH } from "../../attestation/core/paths.js";
 import { coseStatementDigest } from "../../committee/core/evidence.js";
 import { GatherError } from "../../committee/core/gather.js";
-import { ifSupported } from "../../base/compat/peer.js";
 import type { DeviceIdentity } from "../../ca/client/provisioning/identity.js";
 import type { IssuanceContext } from "../certificates/issuance.js";
 import type { Mesh } from "../mesh/mesh.js";
@@ -103,11 +102,7 @@ export async function obtainRecord(context: IssuanceContext, options: Attestatio
 async function returnRecord(mesh: Mesh, record: Uint8Array, signal: AbortSignal | undefined): Promise<void> {
   const request = { method: "POST", path: ATTESTATION_PATH.record, body: record } as const;
   try {
-    await mesh.ask(
-      mesh.quorum.t,
-      (member, stop) => ifSupported("record-signatures", mesh.request(member, { ...request, signal: stop })),
-      { signal },
-    );
+    await mesh.ask(mesh.quorum.t, (member, stop) => mesh.request(member, { ...request, signal: stop }), { signal });
   } catch (error) {
     // The record is valid anyway, and is logged if t of its signers report it.
     if (!(error instanceof GatherError)) throw error;

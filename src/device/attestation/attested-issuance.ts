@@ -12,7 +12,6 @@ import {
 } from "../../ca/core/attestation-record.js";
 import type { SignedDrlHead } from "../../ca/core/drl.js";
 import { certifiedKeyProof } from "../../ca/core/request.js";
-import { firstVersionWith, lacks } from "../../base/compat/peer.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { ATTESTATION_PATH } from "../../attestation/core/paths.js";
 import { GatherError } from "../../committee/core/gather.js";
@@ -149,14 +148,7 @@ async function attested<Options extends Subject>(
   const certified = own ?? options.certified;
   const subject = { ...(await proofOf(context, { ...options, certified }, signer)), key: certified.key };
   const last = await lastRecord(context, digest);
-  const record = await obtainRecord(context, { source, policy, head, ...subject, attempts, signal }).catch(
-    (error: unknown) => {
-      // A `Refusal` is the device's own, for its evidence or the policy.
-      const isUnknown =
-        options.ticket !== undefined && !(error instanceof Refusal) && lacks("first-boot-attestation", error);
-      throw isUnknown ? codesUnknown() : error;
-    },
-  );
+  const record = await obtainRecord(context, { source, policy, head, ...subject, attempts, signal });
   // On the ledger, a failure overrides a positive record based on the same head, so the device would still be held.
   const hasFailed = last !== undefined && last.reason !== ATTESTATION_REASON.accepted && last.issued >= record.issued;
   if (hasFailed && record.reason === ATTESTATION_REASON.accepted) throw awaitsRelease(record.index);
@@ -180,14 +172,6 @@ async function proofOf(
   const { key } = certified;
   const code = { ticket, key: signer.key, signature: await signer.sign(certifiedKeyProof(meshId, index, key)) };
   return { signer: certified, identity: { index, enrolment: { ...enrolment, key }, code } };
-}
-
-function codesUnknown(): SwarmkeepError {
-  return refused(
-    "committee-outdated",
-    `an attestation at the first boot needs members with version ${firstVersionWith("first-boot-attestation")} or later`,
-    "Ask the operators to update their validators. The device's code has not been used.",
-  );
 }
 
 /**

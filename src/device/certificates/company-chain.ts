@@ -117,7 +117,7 @@ export async function fetchCompanyChain(
     const fetching = { maximumAnswerBytes: kind.maximumLength, spare: 0 };
     await askMembers(mesh, mesh.quorum.f + 1, async (get) => take(await get(kind.path)), fetching, signal);
   } catch (error) {
-    // Members of earlier versions have none. One valid answer is enough, and a later report repeats the request.
+    // One valid answer is enough, and a later report repeats the request.
     if (!(error instanceof GatherError)) throw error;
   }
   if (newest !== undefined && newest !== stored?.chain) {

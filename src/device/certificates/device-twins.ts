@@ -35,7 +35,7 @@ import {
 import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin, verifyCrlTwin } from "../../issuer/core/crl-twin.js";
 import { verifyTwin } from "../../issuer/core/twin.js";
 import { originalOf } from "../../ca/core/x509/twin-original.js";
-import { TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../../issuer/core/twin-api.js";
+import { SHORT_TWIN_PATH, decodeTwinAnswer, encodeTwinRequest } from "../../issuer/core/twin-api.js";
 import { meshAuthority } from "../../ca/core/x509/x509-authority.js";
 import type { IssuanceContext } from "./issuance.js";
 import { pemAbove } from "./company-chain.js";
@@ -44,7 +44,6 @@ import { type ChainAsking, DeviceChain } from "./device-chain.js";
 import type { DatedData } from "../store.js";
 import { IssuerLists } from "../revocation/issuer-lists.js";
 import { VerifiedLists } from "../revocation/verified-lists.js";
-import { announcing } from "../../base/compat/peer.js";
 import { issuerToSend, rootsAt } from "../../ca/core/roots/overlap.js";
 
 /** Files of the P-256 chain, in PEM. */
@@ -238,7 +237,7 @@ export class DeviceTwins {
     const { mesh, clock, checks } = this.#context;
     const request = {
       method: "POST",
-      path: announcing("short-twins", TWIN_PATH.twin),
+      path: SHORT_TWIN_PATH,
       body: encodeTwinRequest({ certificate: original }),
     } as const;
     // Ask no spare member, since every request starts a threshold signature.

@@ -132,7 +132,9 @@ export class Introductions {
   async #ask(endpoint: string, client: Client, path: string): Promise<Introduction> {
     const { signal } = this.#stop;
     const request = { method: "GET", path, maximumAnswerBytes: MAXIMUM_BUNDLE_BYTES, signal, isPatient: true } as const;
-    const introduction = decodeIntroduction((await client.request(request)).body);
+    const { body } = await client.request(request);
+    const introduction =
+      path === WHOLE_BUNDLE ? { bundle: body, authority: undefined, ahead: [] } : decodeIntroduction(body);
     this.#answers.set(endpoint, introduction);
     return introduction;
   }

@@ -208,7 +208,7 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
       wasCrowded ||= isPutOff;
       if (isPutOff && error.good > mesh.quorum.f) begun = request;
       if (request === begun && !isPutOff && isOutdated(error)) {
-        // Members of older versions refuse a repeated request whose start time has passed.
+        // Members refuse a late repeat if too few others confirm it, or if half of its lifetime is over.
         request = freshTimes(context, options, request);
         continue;
       }

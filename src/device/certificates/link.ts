@@ -12,7 +12,7 @@ import { derOfPem, isAuthorityOf } from "./x509-files.js";
 
 type Context = Pick<IssuanceContext, "store" | "mesh" | "checks">;
 
-/** Seconds between requests for a link that no member has. A committee with earlier programs signs none. */
+/** Seconds between requests for a link that no member has. */
 const RETRY_SECONDS = 600;
 /** An Ed25519 certificate ends with its signature. */
 const SIGNATURE_BYTES = 64;

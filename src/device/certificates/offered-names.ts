@@ -80,8 +80,7 @@ export async function obtainWithOwnNames(
   };
   let sent = withNames(await offered.begin());
   const certificate = await obtain({ ...terms, x509: sent }).catch((error: unknown) => {
-    // Members without the capability `listed-names` cannot decode a request with an IPv6 address.
-    const isRefused = error instanceof SwarmkeepError && ["name-not-allowed", "malformed"].includes(error.code);
+    const isRefused = error instanceof SwarmkeepError && error.code === "name-not-allowed";
     if (!isRefused || sent.names.length === x509.names.length) throw error;
     sent = withNames([]);
     return obtain(terms);

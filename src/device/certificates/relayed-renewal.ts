@@ -3,7 +3,6 @@
  * (docs/protocol/certificates.md, section 3.3). The device trusts nothing that a coordinator says: it verifies the
  * signatures, and it takes a refusal only as a reason to ask each member directly.
  */
-import { lacks } from "../../base/compat/peer.js";
 import { combineVerified } from "../../base/crypto/threshold-bls.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import { uplink } from "../../base/net/link-speed.js";
@@ -80,7 +79,7 @@ export async function renewThroughOneMember(
 
 /** Returns whether a coordinator has refused the request itself, so that the next one would refuse it too. */
 function isRefusal(error: unknown): boolean {
-  return error instanceof RemoteError && error.kind === "refused" && !lacks("relayed-renewal", error);
+  return error instanceof RemoteError && error.kind === "refused";
 }
 
 /**

@@ -1,5 +1,4 @@
 /** Requests to a single member of the committee, with the verification of its answers. */
-import { announcing } from "../../base/compat/peer.js";
 import type { MeshTrust } from "../../ca/core/bundle.js";
 import type { CommitteeMember } from "../../ca/core/committee-list.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
@@ -11,7 +10,7 @@ import {
   decodeShareAnswer,
   encodeFrostSignRequest,
 } from "../../committee/core/api.js";
-import { CA_PATH } from "../../ca/core/paths.js";
+import { issuePath } from "../../ca/core/paths.js";
 import type { SigningSession } from "../../base/crypto/frost.js";
 import { AHEAD, decodeAheadAnswer } from "../../ca/core/ahead.js";
 import type { Committed } from "../../committee/core/frost-combiner.js";
@@ -111,9 +110,7 @@ export async function askIssue(
   checks: SignatureChecks,
 ): Promise<IssuePart> {
   const { body, compact, x509, signed, plan, as, signal } = request;
-  const asked = `${CA_PATH.issue}?${AHEAD}=${plan?.parameterFor(member.seat) ?? ""}`;
-  const named = announcing("own-address", announcing("chosen-name", asked));
-  const path = x509 === undefined ? named : announcing("profiles", announcing("postponed-x509", named));
+  const path = issuePath(`${AHEAD}=${plan?.parameterFor(member.seat) ?? ""}`, x509 !== undefined);
   const reply = await mesh.request(member, { method: "POST", path, body, signal }, as);
   const { answer, shares: given, next } = decodeAheadAnswer(reply.body, x509 !== undefined);
   const shares = given.map((one, which) => {

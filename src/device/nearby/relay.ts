@@ -14,11 +14,10 @@ import { type Endpoint, parseEndpoint } from "../../base/net/endpoint.js";
 import { HttpError } from "../../base/net/error-body.js";
 import { overloaded } from "../../base/net/server-errors.js";
 import { untilAborted } from "../../base/runtime/clock.js";
-import { CONNECTIONS_AT_ANY_VALIDATOR } from "../compat/connection-limit.js";
 
 const LIMITS = {
-  /** A quarter of the connections that any validator allows this device's address by default. */
-  tunnelsToMember: CONNECTIONS_AT_ANY_VALIDATOR / 4,
+  /** A small part of the connections that a validator allows this device's address by default. */
+  tunnelsToMember: 16,
   connectMilliseconds: 40_000,
   idleMilliseconds: 60_000,
   lifeMilliseconds: 120_000,

@@ -4,7 +4,7 @@
  *
  * The memory is the merger of all marks in the folder `PATH.d`. A process adds a file with what it knows, and then
  * removes the files that it has merged into it, so neither a crash nor a concurrent writer loses a mark. The file `PATH`
- * has the newest head's number and time, which is all that older versions read and write.
+ * has the newest head's number and time, which is all that versions up to 0.4.0 stored.
  */
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";

@@ -8,12 +8,10 @@ import { freshnessOfList, isListOverdue } from "../../base/statements/mesh-times
 import { CA_PATH } from "../../ca/core/paths.js";
 import { splitList } from "../../ca/core/x509/list-changes.js";
 import { GatherError } from "../../committee/core/gather.js";
-import { isOfFormer, withoutFormerMembers } from "../compat/former-members.js";
 import type { Mesh } from "../mesh/mesh.js";
-import { type Servers, askMembers, fromMembers } from "../mesh/public-data.js";
+import { askMembers, fromMembers } from "../mesh/public-data.js";
 import type { Question } from "../mesh/transport.js";
 import { type FetchLimits, firstOf, orFromNearby } from "../nearby/nearby.js";
-import type { DeviceStore } from "../store.js";
 import { ListDownloads } from "./list-downloads.js";
 import { type Verify, listQuestion } from "../../ca/client/list-question.js";
 import { type Found, ListWatch } from "./list-watch.js";
@@ -40,7 +38,6 @@ export interface RareCheck {
 
 export class ListSource {
   readonly #mesh: Mesh;
-  readonly #members: Servers;
   readonly #downloads: ListDownloads;
   readonly #clock: Clock;
   readonly #path: string;
@@ -53,12 +50,11 @@ export class ListSource {
   #watch: ListWatch | undefined;
 
   constructor(
-    { mesh, store, clock }: { readonly mesh: Mesh; readonly store: DeviceStore; readonly clock: Clock },
+    { mesh, clock }: { readonly mesh: Mesh; readonly clock: Clock },
     path: string,
     limits: Required<FetchLimits>,
   ) {
     this.#mesh = mesh;
-    this.#members = withoutFormerMembers(mesh, store.provisioning.validators);
     this.#downloads = new ListDownloads(path);
     this.#clock = clock;
     this.#path = path;
@@ -73,20 +69,8 @@ export class ListSource {
   async watch(verify: Verify, random: () => number, onNews: () => void, signal: AbortSignal): Promise<void> {
     const [mesh, clock, path, limits] = [this.#mesh, this.#clock, this.#path, this.#limits];
     if (this.#watch !== undefined || mesh.sources.nearby !== undefined) return;
-    const [members, downloads] = [this.#members, this.#downloads];
-    this.#watch = new ListWatch({
-      mesh,
-      members,
-      downloads,
-      clock,
-      random,
-      path,
-      limits,
-      verify,
-      pauseOf,
-      onNews,
-      signal,
-    });
+    const downloads = this.#downloads;
+    this.#watch = new ListWatch({ mesh, downloads, clock, random, path, limits, verify, pauseOf, onNews, signal });
     await this.#watch.ended();
     this.#watch = undefined;
   }
@@ -146,12 +130,7 @@ export class ListSource {
     const { mirrors = [], nearby } = mesh.sources;
     const first = seat === undefined ? undefined : new Set([seat]);
     const [question, fetching] = [this.#downloads.question(known, verify), { ...limits, spare: 0, first }];
-    const members = (stop?: AbortSignal) =>
-      fromMembers(this.#members, question, fetching, stop).catch((error: unknown) => {
-        if (!(error instanceof GatherError) || !error.failures.some((one) => isOfFormer(one.error))) throw error;
-        // A former member's list is better than none.
-        return askMembers(mesh, 1, question, fetching, stop);
-      });
+    const members = (stop?: AbortSignal) => fromMembers(mesh, question, fetching, stop);
     const read = (list: Uint8Array): Uint8Array => (verify(list), list);
     const direct = async (stop: AbortSignal) => ({
       list: await (nearby && path === CA_PATH.crl
@@ -188,11 +167,11 @@ export class ListSource {
       return true;
     };
     const ask = (stop: AbortSignal) =>
-      askMembers(this.#members, mesh.quorum.f + 1, question, { ...this.#limits, spare: 0 }, stop);
+      askMembers(mesh, mesh.quorum.f + 1, question, { ...this.#limits, spare: 0 }, stop);
     this.#attempted = seconds(this.#clock);
     let isAnswered = await briefly(ask, signal);
     // The members that the device knows may all have left the committee.
-    if ((!isAnswered || this.#isOverdue(newest)) && (await briefly((stop) => this.#members.refresh([], stop), signal)))
+    if ((!isAnswered || this.#isOverdue(newest)) && (await briefly((stop) => mesh.refresh([], stop), signal)))
       isAnswered = await briefly(ask, signal);
     if (isAnswered) this.#confirmed = this.#attempted;
     return newest;

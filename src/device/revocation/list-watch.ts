@@ -9,7 +9,6 @@ import { Refusal } from "../../base/encoding/refusal.js";
 import { type Clock, pause, seconds } from "../../base/runtime/clock.js";
 import { backoff } from "../../base/runtime/retry.js";
 import { splitList } from "../../ca/core/x509/list-changes.js";
-import { isOfFormer } from "../compat/former-members.js";
 import type { ListDownloads } from "./list-downloads.js";
 import { type Verify, listQuestion } from "../../ca/client/list-question.js";
 import { WAIT_SECONDS, type WaitAnswer, type WaitServer, type WaitServerOptions, waitServers } from "./wait-servers.js";
@@ -137,10 +136,10 @@ export class ListWatch {
   }
 
   async #run(lane: Lane): Promise<void> {
-    const { members, clock, random, onNews, signal } = this.#options;
+    const { clock, random, onNews, signal } = this.#options;
     for (let failures = 0; !signal.aborted; failures++) {
       // The regular check meets the same error, and reports it.
-      const hasLeft = await this.#wait(lane).then(() => false, isOfFormer);
+      await this.#wait(lane).catch(() => undefined);
       const { server, answered } = lane;
       [lane.server, lane.answered] = [undefined, undefined];
       if (server !== undefined) this.#failed = [...this.#failed.filter((name) => name !== server.name), server.name];
@@ -149,7 +148,6 @@ export class ListWatch {
         await pause(SPREAD_MILLISECONDS * random(), signal, clock);
         onNews();
       }
-      if (hasLeft) await members.refresh([], signal).catch(() => undefined);
       await pause(backoff(failures, REST, random()), signal, clock);
     }
   }

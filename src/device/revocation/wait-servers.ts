@@ -1,14 +1,11 @@
 /** The mirrors or members at which a device waits for a list, behind one interface. */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
-import { announcing } from "../../base/compat/peer.js";
 import type { ClientAnswer } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { proxyFor } from "../../base/net/proxy-settings.js";
-import { LIST_HEADER, WAIT } from "../../ca/core/x509/list-changes.js";
-import { mayBeFormer } from "../compat/former-members.js";
+import { BRIEF, LIST_HEADER, WAIT } from "../../ca/core/x509/list-changes.js";
 import type { Mesh } from "../mesh/mesh.js";
-import type { Servers } from "../mesh/public-data.js";
 import type { FetchLimits } from "../nearby/nearby.js";
 
 /** The longest wait is shorter than the five minutes after which many proxies close a silent connection. */
@@ -32,13 +29,12 @@ export interface WaitServer {
 
 export interface WaitServerOptions {
   readonly mesh: Mesh;
-  readonly members: Servers;
   readonly limits: Required<FetchLimits>;
   readonly signal: AbortSignal;
 }
 
 /** Returns the mirrors, or else the members, the nearest first. */
-export function waitServers({ mesh, members, limits, signal }: WaitServerOptions): WaitServer[] {
+export function waitServers({ mesh, limits, signal }: WaitServerOptions): WaitServer[] {
   const held = (waitSeconds: number): FetchLimits => ({
     ...limits,
     timeoutMilliseconds: limits.timeoutMilliseconds + 1000 * waitSeconds,
@@ -58,14 +54,14 @@ export function waitServers({ mesh, members, limits, signal }: WaitServerOptions
   return mesh.nearestFirst(mesh.committee.members.filter(({ endpoint }) => endpoint !== "")).map((member) => ({
     name: `${member.endpoint} ${bytesToHex(member.tlsPin)}`,
     get: async (path, onBegun) =>
-      (await members.request(member, { method: "GET", path, ...limits, onBegun, signal })).body,
+      (await mesh.request(member, { method: "GET", path, ...limits, onBegun, signal })).body,
     async wait(asked, waitSeconds) {
-      const path = announcing("brief-waits", `${asked}&${WAIT}=${waitSeconds}`);
-      const answer = await members.request(member, { method: "GET", path, ...held(waitSeconds), isHeld: true, signal });
+      const path = `${asked}&${WAIT}=${waitSeconds}&${BRIEF}`;
+      const answer = await mesh.request(member, { method: "GET", path, ...held(waitSeconds), isHeld: true, signal });
       const retryAfter = Number(answer.headers?.["retry-after"]);
       return {
         body: answer.body,
-        allowsLongWait: !mayBeFormer(answer) && proxyFor(parseEndpoint(member.endpoint)) === undefined,
+        allowsLongWait: proxyFor(parseEndpoint(member.endpoint)) === undefined,
         retryAfter: retryAfter >= 0 ? retryAfter : undefined,
         mark: answer.headers?.[LIST_HEADER],
       };

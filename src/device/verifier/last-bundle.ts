@@ -16,7 +16,7 @@ import { type TrustPins, type TrustedBundle, nextBundle, reopenBundle } from "..
 import { isRecoveryStep } from "../../ca/core/recovery-step.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";
 import { forgetHeads, openHeadMemory } from "../revocation/head-file.js";
-import { readVerifierMarks } from "../compat/verifier-marks.js";
+import { readVerifierMarks } from "./verifier-marks.js";
 import { verifierTime } from "../../base/statements/verifier-time.js";
 
 export interface BundleOffer {

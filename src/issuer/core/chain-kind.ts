@@ -4,8 +4,7 @@ import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
-import { underFirstKey, withoutOverlap } from "./compat/first-key-chain.js";
-import { type IssuerChain, MAXIMUM_CHAIN_LENGTH, expectContinues, verifyIssuerChain } from "./chain.js";
+import { type IssuerChain, MAXIMUM_CHAIN_LENGTH, decodeEnvelope, expectContinues, verifyIssuerChain } from "./chain.js";
 import { type ChainTrust, type DocumentKind, signerOf, underAnyRoot } from "../../ca/core/roots/document-kinds.js";
 import { CHAIN_PATH } from "../../ca/core/roots/document-paths.js";
 
@@ -39,8 +38,7 @@ export function chainKind(trust: ChainTrust, signatures: DeviceSignatures): Docu
       verifyIssuerChain(encoded, { meshId: trust.meshId, rootCertificate }, signatures),
     ),
     expectContinues,
-    underFirstKey,
-    withoutOverlap,
+    withoutOverlap: ({ encoded }) => decodeEnvelope(encoded)?.chain ?? encoded,
     numberOf: ({ sequence }) => sequence,
     // Anyone can remove the envelope, so a chain with its overlap takes precedence over the same chain without.
     timeOf: ({ rootCrl, overlap }) => rootCrl.thisUpdate + Number(overlap !== undefined),

@@ -192,18 +192,12 @@ function signedBytes(body: Uint8Array, ...byFirstKey: Uint8Array[]): Uint8Array 
 /**
  * Creates a chain. The same fields give the same signed bytes.
  * @param sign signs with the root key in force
- * @param signFirst may add a signature by the replaced first key. `sign` covers it, so that nobody can remove it.
  */
-export async function createIssuerChain(
-  fields: IssuerChainFields,
-  sign: Signer,
-  signFirst?: (message: Uint8Array) => Promise<Uint8Array | undefined>,
-): Promise<IssuerChain> {
+export async function createIssuerChain(fields: IssuerChainFields, sign: Signer): Promise<IssuerChain> {
   const { meshId, sequence, root, rootCrl, lastNumber, wanted, issuers } = fields;
   const listed = issuers.map((each) => [each.number, each.generation, each.leavesFrom, each.certificate.encoded]);
   const body = encodeCbor([meshId, sequence, root.encoded, rootCrl.encoded, lastNumber, wanted ?? 0, listed]);
-  const byFirstKey = [await signFirst?.(signedBytes(body))].filter((one) => one !== undefined);
-  const encoded = encodeCbor([body, await sign(signedBytes(body, ...byFirstKey)), ...byFirstKey]);
+  const encoded = encodeCbor([body, await sign(signedBytes(body))]);
   return { meshId, sequence, root, rootCrl, lastNumber, wanted, issuers, encoded };
 }
 
@@ -229,6 +223,10 @@ const readBody = tuple({
 /** Returns the envelope of a chain with an overlap, without verification. @throws Refusal `malformed` */
 export const decodeEnvelope = (encoded: Uint8Array) => envelopeOf(decodeCbor(encoded, FIELD, LIMITS));
 
+/**
+ * A chain that versions 0.4.0 to 0.7.0 signed after a replacement of the root can have a third item: a signature by the
+ * first root key. The signature of the root in force covers it, and it has no force of its own.
+ */
 export function decodeSignedChain(encoded: Uint8Array) {
   const value = decodeCbor(encoded, FIELD, LIMITS);
   if (!Array.isArray(value) || value.length !== 3) return { ...readSigned(value, FIELD), byFirstKey: [] };

@@ -21,6 +21,9 @@ export const TWIN_PATH = {
   allLists: "/crl/mesh-p256.pem",
 } as const;
 
+/** Asks for a twin that may end with its issuer, before its original. */
+export const SHORT_TWIN_PATH = `${TWIN_PATH.twin}?short=1`;
+
 /** Returns the path of an issuer's complete or delta CRL, DER. */
 export function crlTwinPath(issuerNumber: number, isDelta = false): string {
   return `${TWIN_PATH.list}${issuerNumber}${isDelta ? "-delta" : ""}.crl`;

@@ -38,7 +38,7 @@ export interface TwinOptions {
   readonly uriName: boolean;
   /** Whether the twin of a member or a device keeps its IP addresses. A server's twin always does, because the server ordered them. */
   readonly addresses: boolean;
-  /** Ends the twin with its issuer if the original lasts longer. Its client needs the capability `short-twins`. */
+  /** Ends the twin with its issuer if the original lasts longer. Its client has to ask with `short=1`. */
   readonly isShort?: boolean;
 }
 

@@ -7,7 +7,6 @@ import { approvalCode, chainKind } from "../../issuer/core/chain-kind.js";
 import { isListed } from "../../ca/core/roots/root-crl.js";
 import { ifRunning } from "../../ca/core/roots/overlap.js";
 import { isRenewal } from "../../ca/core/roots/root-steps.js";
-import { signWithFirstKey } from "../compat/first-key.js";
 import type { Published } from "./document-holders.js";
 import { DocumentPublisher } from "./document-publisher.js";
 import type { OperatedMesh } from "./operated-mesh.js";
@@ -49,10 +48,8 @@ export class ChainVersions {
     const first = keepingSignatures(keeper.root, keeper.folder.path);
     const signed = await this.publisher.sign(previous, now(), async (sequence, time) => {
       const draft = await this.#withOverlap(await change(sequence, time), sequence, time);
-      const chain = await createIssuerChain(
-        { ...draft, meshId: mesh.meshId, sequence },
-        (message) => first.sign(`issuer-chain-${sequence}`, message),
-        (message) => signWithFirstKey(keeper, mesh, message, time),
+      const chain = await createIssuerChain({ ...draft, meshId: mesh.meshId, sequence }, (message) =>
+        first.sign(`issuer-chain-${sequence}`, message),
       );
       if (draft.overlap === undefined) return chain;
       const [second, name] = [await expectSecondRoot(keeper, draft), `issuer-overlap-${sequence}`];

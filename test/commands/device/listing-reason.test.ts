@@ -51,7 +51,7 @@ describe("the reason why a device is listed", () => {
     await removeScratchFolders();
   });
 
-  /** @param listings none for members of 0.6.0 */
+  /** @param listings none for members that give no reason */
   async function reasonOf(listings: readonly Listing[], last?: keyof typeof VERDICTS, fleetPolicy = "00") {
     ledger = listings;
     const [path, hash] = [await scratchFolder(), new Uint8Array(32)];

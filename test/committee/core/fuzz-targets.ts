@@ -500,11 +500,7 @@ export const protocolTargets: readonly FuzzTarget[] = [
     "decodeIntroduction",
     [ahead.encodeIntroduction({ bundle: word, authority: undefined, ahead: [commitment] })],
     ahead.decodeIntroduction,
-    // A bundle alone stands for itself.
-    (value: ahead.Introduction) =>
-      value.bundle?.[0] !== undefined && value.bundle[0] >> 5 === 5 && value.ahead.length === 0
-        ? value.bundle
-        : ahead.encodeIntroduction(value),
+    ahead.encodeIntroduction,
   ),
   target<ReturnType<typeof ahead.decodeAhead>>(
     "decodeAhead",

@@ -104,7 +104,7 @@ describe("attestation of a device", () => {
     expect(returned).to.deep.equal([]);
   });
 
-  it("gives members the record of a certificate request, which is how older agents return it", async () => {
+  it("gives members the record of a certificate request, in case its return was lost", async () => {
     await storeEvidenceSettings(join(device.path, "evidence.json"), { kind: "software", files: [file] });
     mesh.appraisal = encodePolicy(parsePolicyFile(policy, "policy.json"));
     const requests: Call[] = [];

@@ -17,7 +17,6 @@ import {
 import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
 import { policyFor } from "../../../src/attestation/evidence/policy-making.js";
 import { encodePolicy, policyDigest } from "../../../src/attestation/evidence/policy.js";
-import { malformed } from "../../../src/base/encoding/refusal.js";
 import { LIGHT_KDF } from "../../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../../src/base/statements/cose.js";
 import { proofOfCode } from "../../../src/ca/client/provisioning/code-proof.js";
@@ -170,11 +169,5 @@ describe("attestation with a key that a device has made", () => {
       return { ...seen, enrolment: { ...seen.enrolment, key: stranger.key } };
     });
     await expectFailure(agent.enrol(), "bad-signature");
-  });
-
-  it("says so if members are too old for an attestation at the first boot", async () => {
-    await open();
-    for (const member of mesh.validators) member.holder = () => Promise.reject(malformed("claim", "has 3 items"));
-    await expectFailure(agent.enrol(), "committee-outdated");
   });
 });

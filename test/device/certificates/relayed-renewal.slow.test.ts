@@ -88,7 +88,6 @@ describe("a renewal through one member", () => {
     "is dead": () => (mesh.validator(1).misbehaviour = "dead"),
     "is paused": () => (mesh.validator(1).misbehaviour = "hangs"),
     "keeps the signatures": () => (mesh.validator(1).misbehaviour = "cuts-off"),
-    "runs an older version": () => (mesh.validator(1).coordinator = undefined),
     "is overloaded": () => (mesh.validator(1).coordinator = () => Promise.reject(overloaded(200))),
     "forges the X.509 signature": () => lie(() => ({ signatures: [new Uint8Array(64)] })),
     "omits the X.509 signature": () => lie(() => ({ signatures: [] })),
@@ -102,6 +101,14 @@ describe("a renewal through one member", () => {
       expect(mesh.clock.sleeps).to.deep.equal([]);
     });
   }
+
+  it("takes a coordinator's 404 as a refusal, and asks the members directly", async () => {
+    mesh.validator(1).coordinator = undefined;
+    await expectRenewed();
+    const calls = asked();
+    expect(calls.filter((call) => call.endsWith(CA_PATH.renew))).to.deep.equal([`1 ${CA_PATH.renew}`]);
+    expect(calls.filter((call) => call.endsWith(CA_PATH.issue))).to.have.length.of.at.least(3);
+  });
 
   it("asks no further coordinator after an invalid partial signature, which any signer may have sent", async () => {
     const signature = new Uint8Array(96);

@@ -311,10 +311,10 @@ describe("enrolment of a device", () => {
     expect(mesh.validators.flatMap(({ calls }) => calls).filter((path) => path.endsWith("bundle"))).to.not.be.empty;
   });
 
-  it("uses the next serial if validators of an older version refuse a late retry", async () => {
+  it("uses the next serial if validators refuse a late retry", async () => {
     const { agent } = await makeDevice(mesh);
     await agent.adoptBundle(mesh.bundle);
-    for (const validator of mesh.validators) validator.isOfFirstRelease = true;
+    for (const validator of mesh.validators) validator.refusesRepeats = true;
     overload([3, 4], 190);
     expect((await agent.enrol()).serial).to.deep.equal(serialOf(1));
   });

@@ -230,9 +230,9 @@ describe("the news of members", () => {
     expect(agent.now()).to.equal(seconds(mesh.clock));
   });
 
-  it("are replaced by the time of a quorum at validators of released versions", async () => {
+  it("are replaced by the time of a quorum if members omit them", async () => {
     await start();
-    for (const validator of mesh.validators) validator.isOfFirstRelease = true;
+    for (const validator of mesh.validators) validator.misbehaviour = "omits-news";
     await agent.checkStanding();
     expect(agent.newsTime()).to.equal(Infinity);
     await runFor(WINDOW);

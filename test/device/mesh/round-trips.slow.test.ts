@@ -1,7 +1,4 @@
-/**
- * Number of round trips until a device has its certificate, with validators of this version, of Swarmkeep 0.1.0, and
- * of both.
- */
+/** Number of round trips until a device has its certificate. */
 import { expect } from "chai";
 
 import { PATH } from "../../../src/committee/core/api.js";
@@ -12,6 +9,7 @@ import { type TestDevice, expectFailure, makeDevice, openTestDevice } from "../d
 import { type Misbehaviour, TestMesh } from "../mesh-fixture.js";
 import { RealClock, type TlsMesh, startTlsMesh } from "../tls-mesh.js";
 import { tlsTransport } from "../../../src/device/open.js";
+import { codeOf } from "../../errors.js";
 
 describe("round trips of a device", () => {
   let mesh: TestMesh;
@@ -77,7 +75,7 @@ describe("round trips of a device", () => {
     const { agent, path } = await newDevice();
     await agent.enrol();
     await agent.close();
-    // These validators run an older version, and do not know the route that the agent tries first.
+    // These validators refuse the route that the agent tries first.
     await expectPaths([CA_PATH.issue, CA_PATH.renew], async () => {
       const again = await openTestDevice(mesh, path);
       await again.agent.renew();
@@ -85,16 +83,15 @@ describe("round trips of a device", () => {
     });
   });
 
-  it("increase by one with validators of Swarmkeep 0.1.0, and with a mixture", async () => {
-    for (const count of [7, 3]) {
-      for (const validator of mesh.validators.slice(0, count)) validator.isOfFirstRelease = true;
-      const { agent } = await newDevice();
-      await agent.enrol();
-      expect(asked().flat()).to.include(PATH.frostSign);
-      await agent.renew();
-      expect(asked().flat()).to.include(PATH.frostSign);
-      for (const validator of mesh.validators) validator.isOfFirstRelease = false;
-    }
+  it("are never spent on members that ignore commitments in advance", async () => {
+    const { agent } = await newDevice();
+    await agent.enrol();
+    for (const validator of mesh.validators) validator.misbehaviour = "ignores-ahead";
+    asked();
+    const code = await codeOf(agent.renew({ attempts: 1 }));
+    for (const validator of mesh.validators) validator.misbehaviour = undefined;
+    expect(code).to.equal("too-few-validators");
+    expect(asked().flat()).to.not.include(PATH.frostSign);
   });
 
   it("increase by one if members have lost their commitments, or send invalid shares for them", async () => {

@@ -65,7 +65,7 @@ describe("the memory of heads on disk", () => {
     expect((await openHeadMemory(path)).mark).to.include({ number: 9, issued: 90 });
   });
 
-  it("shares its newest head with version 0.4.0, which cannot lower it", async () => {
+  it("reads the newest head from a summary alone, which cannot lower it", async () => {
     await writeFile(path, '{"number":7,"issued":70}\n');
     const memory = await openHeadMemory(path);
     expect(memory.mark).to.deep.equal({ number: 7, issued: 70 });

@@ -16,8 +16,6 @@ import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { PROFILES } from "../../../src/ca/core/profiles/profile.js";
 import { meshAuthority, signedBySwarm } from "../../../src/ca/core/x509/x509-authority.js";
 import { type CrlEntry, crlToSign } from "../../../src/ca/core/x509/x509-crl.js";
-import { LIST_HEADER } from "../../../src/ca/core/x509/list-changes.js";
-import { PATH, encodeStatus } from "../../../src/committee/core/api.js";
 import { ListFiles } from "../../../src/issuer/node/twins/list-files.js";
 import { waitingRoutes } from "../../../src/issuer/node/twins/twin-waits.js";
 import { crlTwinOf } from "../../issuer/core/made-twins.js";
@@ -53,19 +51,11 @@ class SteppedClock extends LeapingClock {
   }
 }
 
-function statusWith(seat: number) {
-  const ledger = { time: 1, finalisedBlock: 1, blockTime: 1, certificatePeriodSeconds: 1 };
-  const body = encodeStatus({ ...ledger, generation: 1, epoch: 1, seat, headNumber: 1 });
-  return { status: 200, body, channelBinding: new Uint8Array(32), serverKey: undefined };
-}
-
 export class ListServer {
-  /** `released` ignores `wait`, as Swarmkeep 0.4.0 does; `silent` never answers a request that may wait. */
-  conduct: "honest" | "released" | "silent" = "honest";
+  /** `hasty` ignores `wait`; `silent` never answers a request that may wait. */
+  conduct: "honest" | "hasty" | "silent" = "honest";
   /** Whether it keeps its present list. */
   withholds = false;
-  /** If set, it answers as Swarmkeep 0.5.0 does, with this seat in its status. */
-  releasedSeat: number | undefined;
   /** If set, it holds no request, and sends this Retry-After. */
   putsOff: number | undefined;
   readonly roots: { signed?: { sequence: number } } = {};
@@ -97,12 +87,11 @@ export class ListServer {
           await (this.conduct === "silent" ? pause(1e12, gone, new FakeClock()) : wait(gone));
           this.held--;
         });
-      const holds = this.conduct !== "released" && this.putsOff === undefined;
+      const holds = this.conduct !== "hasty" && this.putsOff === undefined;
       const answer = await real.handle(holds ? { ...request, hold: counted } : request);
       if (answer.body.length > 0) this.sent++;
       this.sentBytes += answer.body.length;
       const headers = { ...answer.headers };
-      if (this.releasedSeat !== undefined) delete headers[LIST_HEADER];
       if (this.putsOff !== undefined && request.query.has("wait")) headers["retry-after"] = String(this.putsOff);
       return { ...answer, headers };
     };
@@ -232,7 +221,6 @@ export class ListServers {
     return {
       close: lists.close,
       request: (request) => {
-        if (request.path === PATH.status) return Promise.resolve(statusWith(server.releasedSeat ?? 1));
         if (!request.path.startsWith("/crl/")) return other.request(request);
         this.#requests++;
         const signal = AbortSignal.any([this.#lost.signal, ...(request.signal ? [request.signal] : [])]);

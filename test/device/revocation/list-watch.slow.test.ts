@@ -124,7 +124,7 @@ describe("waiting for a change of the revocation list", () => {
   });
 
   it("checks every 30 s, and rarely tries to wait, if validators answer at once", async () => {
-    for (const server of all.servers) server.conduct = "released";
+    for (const server of all.servers) server.conduct = "hasty";
     await all.run();
     await all.pass(120, 30);
     expect(requests()).to.deep.equal([4, 5]);
@@ -187,7 +187,7 @@ describe("waiting for a change of the revocation list", () => {
       expect(requests()[1]).to.equal(1);
     });
 
-    it("checks every 30 s at a mirror with the configuration of 0.4.0, which holds nothing", async () => {
+    it("checks every 30 s at a mirror that holds nothing", async () => {
       const released = readFileSync(new URL("nginx-mirror-0.4.0.conf", import.meta.url), "utf8");
       // The cache's time is real, and would hide the requests.
       await all.run({}, [await programs.mirror(ports(), "proxy_no_cache 1;", released)]);

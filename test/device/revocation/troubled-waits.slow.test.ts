@@ -28,7 +28,6 @@ describe("waiting for a list under difficulties", () => {
 
   const written = (name: string) => parsePem(readFileSync(join(all.folder, name), "utf8"));
   const isCurrent = () => splitList(written("crl.pem")[0]?.der as Uint8Array).issued === splitList(all.list).issued;
-  const holding = (): ListServer[] => all.servers.filter(({ held }) => held > 0);
   const requests = (): number => all.servers.flatMap(({ asked }) => asked.splice(0)).length;
   const since = (): string => `${CA_PATH.crl}?since=${first.files.get("crl")?.history?.name}`;
   async function publish(entries?: CrlEntry[]): Promise<void> {
@@ -53,28 +52,6 @@ describe("waiting for a list under difficulties", () => {
   });
   after(endSavings);
   after(removeScratchFolders);
-
-  it("has a list within a minute if it waits only at former members of 0.5.0", async () => {
-    for (const server of all.servers) server.releasedSeat = 1;
-    await all.run();
-    await publish();
-    for (const server of holding()) [server.releasedSeat, server.withholds] = [0, true];
-    await publish();
-    await all.pass(55, 5);
-    expect(isCurrent()).to.equal(true);
-  });
-
-  it("takes the list of a former member of 0.5.0 only if no member answers", async () => {
-    for (const server of all.servers) server.releasedSeat = 0;
-    await all.run({ waits: false });
-    for (const seated of all.servers) {
-      for (const one of all.servers) [one.releasedSeat, one.withholds] = [Number(one === seated), false];
-      await publish();
-      for (const one of all.servers) one.withholds = one !== seated;
-      await publish();
-      expect(await all.device.agent.crl()).to.deep.equal(all.list);
-    }
-  });
 
   it("has a list within a minute if a proxy loses its waits", async () => {
     // The fixture's connections ignore the proxy.

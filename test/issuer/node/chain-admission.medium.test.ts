@@ -3,6 +3,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { RemoteError } from "../../../src/base/net/error-body.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { type IssuerChain, createIssuerChain } from "../../../src/issuer/core/chain.js";
 import { CHAIN_PATH } from "../../../src/ca/core/roots/document-paths.js";
@@ -61,6 +62,12 @@ describe("validators without an issuer chain of the root key in force", () => {
     const store = mesh.at(1).chainRecords;
     await Promise.allSettled([await chainOf(2, 1), await chainOf(3, 0)].map((encoded) => store.put([encoded])));
     expect(sequences(1)).to.deep.equal([2]);
+  });
+
+  it("take no first chain on the word of members that pose as too old for its route", async () => {
+    const notFound = new RemoteError("no such route", { status: 404, kind: "refused", code: "not-found", advice: "" });
+    mesh.network = () => Promise.reject(notFound);
+    expect(await offer(1, await made(1))).to.equal("not-approved");
   });
 
   it("take the mesh's first chain although f members are silent or serve another", async () => {

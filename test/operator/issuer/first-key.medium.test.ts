@@ -1,4 +1,4 @@
-/** Agents before 0.4.0 get issuer chains under the first root key after its replacement. */
+/** The replaced first root key signs no issuer chain, but stored chains can have its signature. */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -6,13 +6,12 @@ import { expect } from "chai";
 
 import { decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
-import { underFirstKey } from "../../../src/issuer/core/compat/first-key-chain.js";
-import { verifyIssuerChain } from "../../../src/issuer/core/chain.js";
+import { TAG } from "../../../src/base/statements/tags.js";
 import { chainKind } from "../../../src/issuer/core/chain-kind.js";
 import { addLaterRoot, createRoot, laterKeyFolder, openRootOf } from "../../../src/operator/mesh/root-ca.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { codeOf, codeOfCall } from "../../errors.js";
-import { DAY, MESH_ID, type OperatorWorld, operatorWorld } from "./operator-world.js";
+import { DAY, type OperatorWorld, operatorWorld } from "./operator-world.js";
 
 describe("the issuer chain after a replacement of the root", () => {
   let world: OperatorWorld;
@@ -32,17 +31,24 @@ describe("the issuer chain after a replacement of the root", () => {
   });
   after(removeScratchFolders);
 
-  it("brings later issuers to earlier agents, in a form that has no force for others", async () => {
+  it("is signed only by the root in force, also for a client that asks without `roots=1`", async () => {
     world.state.now += 400 * DAY;
     const { chain } = await world.operator(keeper).renew();
-    const [earlier, kind] = [await get([]), chainKind(world.trust, nativeSignatures)];
-    const first = { meshId: MESH_ID, rootCertificate: world.keeper.root.certificate };
-    expect(partsOf(earlier)).to.have.lengthOf(2);
-    expect(verifyIssuerChain(earlier, first, nativeSignatures).issuers.map(({ number }) => number)).to.deep.equal([2]);
-    expect(kind.isReplaced(kind.verify(earlier))).to.equal(true);
-    expect(await get([["roots", "1"]])).to.deep.equal(chain.encoded);
-    const stripped = encodeCbor(partsOf(chain.encoded).slice(0, 2));
-    expect(codeOfCall(() => kind.verify(stripped))).to.equal("bad-signature");
+    expect(partsOf(chain.encoded)).to.have.lengthOf(2);
+    expect(await get([])).to.deep.equal(chain.encoded);
+  });
+
+  it("opens with the first key's signature, as version 0.7.0 stored it, and gives that signature no force", async () => {
+    world.state.now += 400 * DAY;
+    const [body = new Uint8Array()] = partsOf((await world.operator(keeper).renew()).chain.encoded);
+    const byFirst = await world.keeper.root.sign("chain", encodeCbor([TAG.issuerChain, body]));
+    const byCurrent = await keeper.root.sign("chain", encodeCbor([TAG.issuerChain, body, byFirst]));
+    const [stored, kind] = [encodeCbor([body, byCurrent, byFirst]), chainKind(world.trust, nativeSignatures)];
+    const chain = kind.verify(stored);
+    expect([chain.issuers.map(({ number }) => number), kind.isReplaced(chain)]).to.deep.equal([[2], false]);
+    expect(partsOf(chain.encoded)[2]).to.deep.equal(byFirst);
+    expect(kind.isReplaced(kind.verify(encodeCbor([body, byFirst])))).to.equal(true);
+    expect(codeOfCall(() => kind.verify(encodeCbor([body, byCurrent])))).to.equal("bad-signature");
   });
 
   it("asks an external root for the same signature in each run", async () => {
@@ -64,7 +70,7 @@ describe("the issuer chain after a replacement of the root", () => {
     it(`revokes an issuer without a first key that is ${state}`, async () => {
       await change();
       await world.operator(keeper).revoke(1, "compromised");
-      expect([world.served().issuers, underFirstKey(world.served())]).to.deep.equal([[], undefined]);
+      expect(world.served().issuers).to.deep.equal([]);
     });
   }
 });

@@ -11,14 +11,12 @@ import type { X509Certificate } from "../../../src/base/encoding/x509/x509.js";
 import { createRootCertificate } from "../../../src/base/encoding/x509/x509-root.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
-import { withoutOverlap } from "../../../src/issuer/core/compat/first-key-chain.js";
-import { createIssuerChain, decodeSignedChain, leafIssuer, rootCrlsAt } from "../../../src/issuer/core/chain.js";
+import { createIssuerChain, leafIssuer, rootCrlsAt } from "../../../src/issuer/core/chain.js";
 import { encodeWithOverlap } from "../../../src/issuer/core/chain-overlap.js";
 import { chainKind } from "../../../src/issuer/core/chain-kind.js";
 import { isListed } from "../../../src/ca/core/roots/root-crl.js";
 import { rootWarnings } from "../../../src/issuer/core/root-deadlines.js";
 import { issuerToSend, rootsAt } from "../../../src/ca/core/roots/overlap.js";
-import { documentFor } from "../../../src/ca/node/compat/first-root.js";
 import { RootDocument } from "../../../src/ca/node/roots/root-document.js";
 import { deadlinesOfRoots, obstacleAt, obstacleOfRefusal } from "../../../src/local/obstacle.js";
 import { type AddOptions, IssuerOperator } from "../../../src/operator/issuer/issuer-operator.js";
@@ -283,14 +281,16 @@ describe("the P-256 chain over years", () => {
       );
   });
 
-  it("gives released programs the chain without its overlap, which cannot displace the whole one", async () => {
+  it("serves the chain without its overlap unless asked for it, which cannot displace the whole one", async () => {
     await replaced("kept");
     const [chain, kind] = [world.served(), chainKind(world.trust, nativeSignatures)];
-    const answerTo = (query: string) => documentFor(new URLSearchParams(query), kind, chain);
-    expect(["", "roots=1"].map((query) => decodeSignedChain(answerTo(query)).byFirstKey.length)).to.deep.equal([0, 1]);
+    const route = world.validators[0]?.chain.routes[0];
+    const answerTo = async (query: string) =>
+      (await route?.handle({ query: new URLSearchParams(query) } as never))?.body as Uint8Array;
+    const inner = await answerTo("roots=1");
+    expect([kind.verify(inner).overlap, await answerTo("")]).to.deep.equal([undefined, inner]);
     const late = await RootDocument.open(kind, join(await scratchFolder(), "chain"));
-    for (const one of [withoutOverlap(chain), answerTo("roots=1&overlap=1"), withoutOverlap(chain)])
-      await late.take(one);
+    for (const one of [inner, await answerTo("roots=1&overlap=1"), inner]) await late.take(one);
     expect(late.current()?.overlap).to.deep.equal(chain.overlap);
   });
 

@@ -303,11 +303,12 @@ describe("the founder of a mesh whose root key is stolen", function () {
     await replaceThrough(withOversizedBundle);
   });
 
-  it("takes the committee list from an invalid bundle if validators lack the list's route", async () => {
+  it("takes no committee list from a bundle if validators answer 404 at the list's route", async () => {
     const root = Uint8Array.of(1);
-    await replaceThrough(async (committeeList) => [
+    const replaced = replaceThrough(async (committeeList) => [
       bundleRoute(encodeBundle({ root, crossCertificates: [root], committeeList })),
     ]);
+    expect(await codeOf(replaced)).to.equal("no-committee");
   });
 
   it("refuses a committee list that the ledger's group key has not signed", async () => {

@@ -1,6 +1,6 @@
 /**
  * The fields of a provisioning file and of `gateway.json` from which a first trust bundle has to follow. All are
- * optional: older files lack them, and older programs ignore them.
+ * optional: older files lack them.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 

@@ -65,7 +65,7 @@ export interface Provisioning extends DeliveredTrust {
   readonly chainId: bigint;
   readonly anchor: Uint8Array;
   readonly rootFingerprint: Uint8Array;
-  /** A second pinned fingerprint, if the root key was replaced before provisioning. Older agents ignore it. */
+  /** A second pinned fingerprint, if the root key was replaced before provisioning. */
   readonly laterRoot?: Uint8Array | undefined;
   readonly validators: readonly string[];
   readonly periodSeconds: number;

@@ -82,10 +82,22 @@ export function chosenName(naming: DeviceNaming | undefined, notBefore: number):
 
 /**
  * Checks the common name and expiry that an agent requests.
- * @throws SwarmkeepError `common-name-differs`, with the correct values in its details
+ * @param takesCommonName whether the agent knows chosen names
+ * @throws SwarmkeepError `common-name-differs`, with the correct values in its details; `agent-outdated`
  */
-export function expectChosenName(asked: string | undefined, expires: number, chosen: ChosenName | undefined): void {
-  if (asked === chosen?.commonName && expires <= (chosen?.until ?? Infinity)) return;
+export function expectChosenName(
+  asked: { readonly commonName?: string | undefined; readonly expires: number },
+  chosen: ChosenName | undefined,
+  takesCommonName: boolean,
+): void {
+  if (asked.commonName === chosen?.commonName && asked.expires <= (chosen?.until ?? Infinity)) return;
+  if (!takesCommonName && asked.commonName === undefined) {
+    throw refused(
+      "agent-outdated",
+      "the registrar has chosen the device's common name, which this version of the agent cannot request",
+      "Install the current agent. On 32-bit ARM, install the agent of Swarmkeep 0.6.0 or swarmkeep-lite.",
+    );
+  }
   throw refused(
     "common-name-differs",
     `the request does not have the device's common name (${chosen?.commonName ?? "the default"}), or outlasts its grant`,

@@ -132,7 +132,7 @@ export function expectProfile(
     throw refused(
       "agent-outdated",
       "the device's fleet has a certificate profile, which this version of the agent does not know",
-      "Update the agent, or have the registrar undo the change with `swarmkeep fleet profile FLEET peer`.",
+      "Install the current agent, or on 32-bit ARM swarmkeep-lite. Otherwise have the registrar undo the change with `swarmkeep fleet profile FLEET peer`.",
     );
   }
   throw refused(

@@ -36,12 +36,7 @@ export interface DocumentKind<T extends Signed> {
   expectContinues?(next: T, known: T): void;
   /** Returns whether a replaced root key has signed a result of `verify`. */
   isReplaced(document: T): boolean;
-  /**
-   * Returns the encoding for clients without `root-history`; undefined if the document has no separate encoding for
-   * them.
-   */
-  underFirstKey?(document: T): Uint8Array | undefined;
-  /** Returns the encoding for clients without `issuer-overlap`. */
+  /** Returns the encoding for clients that ask without `overlap=1`. */
   withoutOverlap?(document: T): Uint8Array;
   /** Returns the sequence number. A document replaces all documents with lower numbers. */
   numberOf(document: T): number;

@@ -1,5 +1,4 @@
 /** The routes of the documents that the root signs (docs/protocol/issuer.md, section 4). */
-import { announcing, lacks } from "../../../base/compat/peer.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 
 export const CHAIN_PATH = {
@@ -11,13 +10,12 @@ export const CHAIN_PATH = {
 
 /** Returns the path of a document as signed by the current root key, and of the chain with its overlap. */
 export function underRootInForce(path: string): string {
-  const current = announcing("root-history", path);
-  return path === CHAIN_PATH.chain ? announcing("issuer-overlap", current) : current;
+  return `${path}?roots=1${path === CHAIN_PATH.chain ? "&overlap=1" : ""}`;
 }
 
 /** Returns whether a request for a root document failed because the validator has none. */
 export function hasNoDocument(error: unknown): boolean {
-  return lacks("root-documents", error) || (error instanceof SwarmkeepError && error.code === "no-root-document");
+  return error instanceof SwarmkeepError && error.code === "no-root-document";
 }
 
 /** Paths of the files for TLS software, which are also served over plain HTTP. */

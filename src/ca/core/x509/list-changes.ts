@@ -16,9 +16,12 @@ import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";
 export const SINCE = "since";
 /** The query parameter with the seconds for which a server may wait for another list than that of `SINCE`. */
 export const WAIT = "wait";
+/** The query parameter with which a client prefers no changes to long ones. */
+export const BRIEF = "brief";
+
 /**
- * The header by which a validator states that it serves no superseded list after it has lost its seat. With a list of
- * the P-256 issuer its value is the `chainMark`, and otherwise 1.
+ * The header of a validator's answer with a list. With a list of the P-256 issuer its value is the `chainMark`, and
+ * otherwise 1. Agents of 0.7.0 make no long waits without it.
  */
 export const LIST_HEADER = "swarmkeep-list";
 export const CHANGES_LIMITS = { steps: 256, stepBytes: 1 << 22, frameBytes: 4_096 } as const;

@@ -8,7 +8,7 @@ import type { FindCode } from "../../core/first-boot.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
 import type { SignatureChecks } from "../../../base/encoding/signatures.js";
 import { CryptoError } from "../../../base/crypto/errors.js";
-import { expectToken, overloaded } from "../../../base/net/server-errors.js";
+import { expectToken } from "../../../base/net/server-errors.js";
 import { decodeAhead, encodeAheadAnswer } from "../../core/ahead.js";
 import type { CommitmentAnswer, FrostSignRequest, ShareAnswer } from "../../../committee/core/api.js";
 import { encodeIssueAnswer } from "../../core/messages.js";
@@ -80,10 +80,10 @@ export async function issue(
   const judged = await signedByDevice(device, () =>
     judgeAgentRequest(options, request, channel, { ...checks, device }),
   );
-  const { order, lateRepeat } = judged;
+  const { order } = judged;
   const { index } = order.serial;
   expectToken(devices.take(String(index)), `for device ${index}`);
-  const inTurn = queue.run({ index, signal }, async () => {
+  return queue.run({ index, signal }, async () => {
     const claim = await prepareClaim(options, judged);
     if (order.code !== undefined) await options.codes?.spend(order.code, order.fields);
     await claim();
@@ -91,12 +91,6 @@ export async function issue(
     // to the next committee, which would not learn of this one.
     if (signingStatus.inOffice().signer !== signer) throw notInOffice();
     return sign(signer, order, sessions);
-  });
-  return inTurn.catch((error: unknown) => {
-    // Older agents choose `notBefore` before they wait for Retry-After, and give up if it is then refused as too old.
-    // So if the queue made this device wait, answer `overloaded` once more, which makes the agent retry. This is done
-    // outside the queue, which would otherwise mark the device as put off again.
-    throw error === lateRepeat?.lateness && queue.wasPutOff(index) ? overloaded(1) : error;
   });
 }
 

@@ -7,8 +7,6 @@
  * waited for each other would deadlock. Since few certificates are in progress at a time, votes, revocations and
  * ceremonies are not starved.
  */
-import { BoundedMap } from "../../../base/collections/bounded-map.js";
-import { HttpError } from "../../../base/net/error-body.js";
 import { RetrySpread, type RetrySpreadOptions } from "../../../base/net/retry-spread.js";
 import { overloaded } from "../../../base/net/server-errors.js";
 import { FairQueue } from "../../../base/runtime/work-queue.js";
@@ -43,8 +41,6 @@ const RETRY_SECONDS = { least: 2, longest: 300 } as const;
  * fleet's turn.
  */
 const REPEATS = "repeats";
-/** Number of refused devices that are remembered. */
-const PUT_OFF = 32_768;
 
 export interface IssuanceQueueOptions extends Omit<RetrySpreadOptions, "longestSeconds"> {
   /** Returns the fleet of a registered device. */
@@ -72,7 +68,6 @@ export class IssuanceQueue {
     () => Math.min(WAITING.most, Math.max(WAITING.least, WAITING.milliseconds / this.#spacing)),
     PATIENCE_MILLISECONDS,
   );
-  readonly #putOff = new BoundedMap<number, true>(PUT_OFF);
   #duration: number = DURATION.first;
   #lastServed = -Infinity;
 
@@ -105,15 +100,7 @@ export class IssuanceQueue {
       this.#lastServed = this.#now();
       return result;
     };
-    return this.#queue.run(isRepeat ? REPEATS : this.laneOf(index), timed, stays).catch((error: unknown) => {
-      if (error instanceof HttpError && error.code === "overloaded") this.#putOff.set(index, true);
-      throw error;
-    });
-  }
-
-  /** Returns whether a request of this device was refused since the last call. */
-  wasPutOff(index: number): boolean {
-    return this.#putOff.delete(index);
+    return this.#queue.run(isRepeat ? REPEATS : this.laneOf(index), timed, stays);
   }
 
   /** Milliseconds between two certificates of a busy queue. */

@@ -22,7 +22,7 @@ import {
 } from "../../../committee/core/member-messages.js";
 import { COSE_ALG } from "../../../base/statements/cose.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { firstAuthorityOf } from "../compat/first-root.js";
+import { firstAuthorityOf } from "../roots/first-root.js";
 import { knownAuthority, neededAuthority } from "../issuing/authority.js";
 import {
   type FrostSigning,

@@ -1,10 +1,9 @@
 /** Routes of the mesh certificate and the revocation lists, as expected by RFC 5280 (section 4.2.1.13) and caches. */
-import { announces } from "../../../base/compat/peer.js";
 import type { FileRequest, FileRoute } from "../../../base/net/plain-server.js";
 import type { Answer } from "../../../base/net/server.js";
 import { CA_PATH } from "../../core/paths.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { SINCE, encodeListChanges } from "../../core/x509/list-changes.js";
+import { BRIEF, SINCE, encodeListChanges } from "../../core/x509/list-changes.js";
 import { changesSince } from "./list-history.js";
 import { type FileName, type PublishedFile, type X509Files, entityTag } from "./x509-files.js";
 import { seconds, systemClock } from "../../../base/runtime/clock.js";
@@ -73,7 +72,7 @@ export function fileOrChanges(file: PublishedFile, type: string, { query, condit
   const since = query.get(SINCE);
   if (since === undefined || file.history === undefined) return fileAnswer(file, type, conditions);
   const changes = changesSince(file.history, since);
-  const isLeftOut = changes.length > BRIEF_BYTES && announces("brief-waits", query);
+  const isLeftOut = changes.length > BRIEF_BYTES && query.has(BRIEF);
   return cacheableAnswer(isLeftOut ? encodeListChanges(null) : changes, conditions);
 }
 

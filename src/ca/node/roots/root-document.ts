@@ -10,7 +10,6 @@ import type { Route } from "../../../base/net/server.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { type DocumentKind, type Signed, orderOf, signerOf } from "../../core/roots/document-kinds.js";
 import { type Precedence, takesPrecedence } from "../../core/replication.js";
-import { documentFor } from "../compat/first-root.js";
 import { singleFile } from "../replication/record-files.js";
 import { RecordStore } from "../replication/record-store.js";
 import { type RecordKind, isDamaged } from "../replication/replicated-store.js";
@@ -151,7 +150,8 @@ export class RootDocument<T extends Signed> {
         path,
         handle: ({ query }) => {
           const document = this.store.all()[0]?.record ?? this.expect();
-          const body = documentFor(query, this.#kind, document);
+          const inner = query.has("overlap") ? undefined : this.#kind.withoutOverlap?.(document);
+          const body = inner ?? document.encoded;
           return { body: query.get(SINCE) === contentTag(body, nativeSha256) ? new Uint8Array() : body, maximumAge: 1 };
         },
       },

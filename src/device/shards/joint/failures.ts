@@ -1,10 +1,7 @@
 /** Reasons for which a device gets no new key from joint shards, and whether it then keeps its last one. */
-import { firstVersionWith, lacks } from "../../../base/compat/peer.js";
 import { RemoteError } from "../../../base/net/error-body.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import type { Quorum } from "../../../base/statements/quorum.js";
 import { when } from "../../../base/statements/time.js";
-import type { GatherError } from "../../../committee/core/gather.js";
 import { ShardError } from "../../../shards/core/errors.js";
 import type { JointClaims } from "../../../shards/core/joint/entry.js";
 import { JOINT_REFUSAL } from "../../../shards/core/joint/messages.js";
@@ -33,19 +30,6 @@ export function isOutage(error: unknown): error is SwarmkeepError {
   );
 }
 
-/** Returns an error if more than f members lack the routes, or if only such members were missing. */
-export function membersTooOld<Member>(cause: GatherError<Member>, { f }: Quorum): SwarmkeepError | undefined {
-  const old = cause.failures.filter(({ error }) => lacks("joint-shard-routes", error)).length;
-  if (old <= f && cause.good + old < cause.needed) return undefined;
-  return new SwarmkeepError(`too few members can generate joint shards: the software of at least ${old} is too old`, {
-    kind: "network",
-    code: "members-too-old",
-    advice: `Ask the validators' operators to upgrade to ${firstVersionWith("joint-shard-routes")} or later.`,
-    details: { old },
-    cause,
-  });
-}
-
 export function keyKept(certified: Certified, cause: SwarmkeepError): SwarmkeepError {
   const { version, period } = certified.claims;
   const { keepUntil } = endsOf(certified);
@@ -63,7 +47,7 @@ export function keyKept(certified: Certified, cause: SwarmkeepError): SwarmkeepE
 
 /** After a recovery, a device cannot tell whether members are away, or have keys that it does not know. */
 function adviceForKept(cause: SwarmkeepError): string {
-  const isAway = cause.kind === "network" && cause.code !== "members-too-old";
+  const isAway = cause.kind === "network";
   if (!isAway && !(cause instanceof RemoteError)) return cause.advice;
   const first = isAway
     ? "Check the network and this device's clock: it needs the validators for a new key by then."

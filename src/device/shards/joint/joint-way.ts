@@ -28,7 +28,7 @@ import { type ShardStanding, refusalOf } from "../shard-exclusion.js";
 import type { DeviceShards, DeviceShardsOptions, Rebuilt } from "../shards-interface.js";
 import { storedTree } from "../stored-tree.js";
 import { asMapTerms, asRebuilt, oneTimeOf } from "./as-map.js";
-import { badOwnerCode, isOutage, keyKept, keysSpent, membersTooOld, noJointKey } from "./failures.js";
+import { badOwnerCode, isOutage, keyKept, keysSpent, noJointKey } from "./failures.js";
 import { type Certified, type JointFiles, endsOf, jointFiles, ownerCodeOf, readCopy, updateCopy } from "./files.js";
 import { LockedState } from "./locked-state.js";
 import { agreedTerms, isOlder } from "./members.js";
@@ -280,7 +280,11 @@ export class JointWay {
       return work(terms);
     };
     const delayAfter = async (error: unknown): Promise<number | undefined> => {
-      if (!(error instanceof GatherError) || !isOutage(await this.#explain(error))) return undefined;
+      if (
+        !(error instanceof GatherError) ||
+        !isOutage(await refusalOf(error, this.#options.mesh.quorum, this.#standing))
+      )
+        return undefined;
       const isNewer = await mesh.refresh([], signal);
       const differs = error.failures.some(
         (one) => one.error instanceof RemoteError && one.error.code === JOINT_REFUSAL.differs,
@@ -293,7 +297,7 @@ export class JointWay {
       return await retry(() => clock.repeating(attempt), { attempts: ATTEMPTS, signal, clock, delayAfter });
     } catch (error) {
       if (!(error instanceof GatherError)) throw error;
-      const refusal = await this.#explain(error);
+      const refusal = await refusalOf(error, this.#options.mesh.quorum, this.#standing);
       const isEnded = refusal instanceof RemoteError && refusal.code === JOINT_REFUSAL.noMap;
       if (isEnded && this.isUsed) await this.#locked(() => this.#endKey(), signal);
       throw refusal;
@@ -303,11 +307,5 @@ export class JointWay {
   /** Stops the use of the stored key, also offline and after a restart. The caller holds the lock. */
   #endKey(): Promise<void> {
     return writeAtomically(this.#files.ended, "");
-  }
-
-  async #explain(error: GatherError<unknown>): Promise<Error> {
-    const { quorum } = this.#options.mesh;
-    const refusal = await refusalOf(error, quorum, this.#standing);
-    return (isOutage(refusal) && membersTooOld(error, quorum)) || refusal;
   }
 }

@@ -24,7 +24,6 @@ import { OwnTwins } from "./own-twins.js";
 import type { TwinSource } from "./twin-source.js";
 import { waitingRoutes } from "./twin-waits.js";
 import type { Roots } from "../../../ca/node/root-news.js";
-import { announces } from "../../../base/compat/peer.js";
 
 type OpenRoute = Omit<Route, "admit">;
 
@@ -75,7 +74,7 @@ export async function openTwins(host: DaemonHost, member: IssuingHost, parts: Tw
     bodyBytes: MAXIMUM_TWIN_MESSAGE_LENGTH,
     handle: async ({ body, query }) => {
       const { certificate } = decodeTwinRequest(body);
-      const { twin, issuer } = await leaves.twinOf(certificate, false, announces("short-twins", query));
+      const { twin, issuer } = await leaves.twinOf(certificate, false, query.has("short"));
       return { body: encodeTwinAnswer({ twin, issuer: issuer.number }) };
     },
   };

@@ -97,7 +97,7 @@ describe("a common name", () => {
     expect((await renewByEst({ namingOf: namingBy("second") })).commonName).to.equal(undefined);
   });
 
-  it("is the only one that an agent gets, except that released agents keep the default", async () => {
+  it("is the only one that an agent gets, also one that poses as too old for it", async () => {
     const ask = async (
       commonName: string | undefined,
       { takesCommonName = true, expires = END, by = "first" } = {},
@@ -107,7 +107,8 @@ describe("a common name", () => {
       return codeOf(() => judgeIssuance(request, trust, estRules.ledger, { ...channel, takesCommonName }, NOW, checks));
     };
     expect(await ask("lamp-7")).to.equal("done");
-    expect(await ask(undefined, { takesCommonName: false })).to.equal("done");
+    expect(await ask(undefined, { takesCommonName: false })).to.equal("agent-outdated");
+    expect(await ask(undefined, { takesCommonName: false, by: "second" }), "without a grant").to.equal("done");
     const others = [
       ask(undefined),
       ask("lamp-8", { takesCommonName: false }),

@@ -186,7 +186,7 @@ describe("the root's successors", () => {
     expect(await offer(await world.replace(second, 0))).to.equal(true);
   });
 
-  it("overlap with the previous root, and leave the bundle of earlier agents as it was", async () => {
+  it("overlap with the previous root, and leave the bundle without the history as it was", async () => {
     const before = await world.bundle();
     const bundle = await world.replace(second);
     expect(await world.bundle(false)).to.deep.equal(before);

@@ -54,7 +54,6 @@ describe("the queue of certificates", () => {
     const waits = (await Promise.all(answers)).filter((seconds) => seconds > 0);
     expect([most, served.length]).to.deep.equal([8, 120]);
     expect(waits).to.deep.equal(Array.from({ length: 1_000 }, (_, i) => 2 + Math.floor(i / 100)));
-    expect([queue.wasPutOff(0), queue.wasPutOff(500), queue.wasPutOff(500)]).to.deep.equal([false, true, false]);
   });
 
   it("reports the mean duration of certificates until ten seconds after the last one", async () => {

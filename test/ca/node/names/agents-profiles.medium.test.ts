@@ -3,6 +3,7 @@ import { expect } from "chai";
 import { Wallet } from "ethers";
 
 import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
+import { decodeError, encodeError, statusOf } from "../../../../src/base/net/error-body.js";
 import type { Exchange } from "../../../../src/base/net/server.js";
 import { COSE_ALG, JOIN_METHOD } from "../../../../src/base/statements/cose.js";
 import { proofOfCode } from "../../../../src/ca/client/provisioning/code-proof.js";
@@ -139,6 +140,14 @@ describe("a member that an agent asks under a fleet's profile", () => {
     expect([await asReleased(), await asReleased({ x509Names: undefined })]).to.deep.equal(["agent-outdated", "done"]);
     await setProfile(PROFILES.peer);
     expect(await asReleased()).to.equal("done");
+  });
+
+  it("tells an agent that is too old what to install, in the parts of an error that every agent prints", async () => {
+    await setProfile(PROFILES.client);
+    const refusal = await errorOf(renew({}, { takesProfile: false }));
+    const { kind, code, advice } = decodeError(statusOf(refusal), undefined, encodeError(refusal));
+    expect([kind, code, advice]).to.deep.equal(["refused", "agent-outdated", refusal.advice]);
+    expect(advice).to.contain("Install the current agent, or on 32-bit ARM swarmkeep-lite.");
   });
 
   it("signs no X.509 certificate as a new member until it has read the previous committee", async () => {

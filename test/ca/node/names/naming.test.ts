@@ -93,7 +93,7 @@ describe("a member with host names and addresses from an inventory", () => {
     expect(await codeOf(() => memberWithLists().naming.expectUnlisted(0, ["www.example.test"]))).to.equal("done");
   });
 
-  it("offers no address to a released agent, which would take it for a DNS name", async () => {
+  it("offers no address to a client that asks without `address=1`, which would take it for a DNS name", async () => {
     const naming = Object.assign(memberWithLists().naming, { offeredNames: () => ["10.0.0.1", "pump.example.test"] });
     const body = await signRequest({ ...enrolRequest, x509Names: [] }, own, externalAad);
     const offers = [true, false].flatMap((takesAddress) => Object.values(naming.headersFor(body, takesAddress)));

@@ -128,15 +128,6 @@ describe("a device with joint shards", () => {
     expect(warnings.filter((one) => /^key-kept: .*a new token/.test(one))).to.have.length(2);
   });
 
-  it("says that members are too old for joint shards", async () => {
-    await world.bring();
-    for (const one of world.mesh.validators.slice(1)) {
-      one.joint = undefined;
-      one.holder = () => Promise.reject(refused("malformed", "holders is not an array", "None."));
-    }
-    await expectFailure(world.sign(), "members-too-old");
-  });
-
   it("stops while it is held or its version is invalid, and erases its joint keys once it is revoked", async () => {
     await world.bring();
     await world.sign();

@@ -64,7 +64,7 @@ describe("twins in validators", () => {
     const device = (changes: object): Uint8Array =>
       signX509(deviceCertificateToSign({ ...made.fields.device, ...changes }, [], authority));
 
-    it("end with their issuer, unless the client does not announce short twins", async () => {
+    it("end with their issuer, unless the client asks without `short=1`", async () => {
       const expires = NOW + 365 * 86_400;
       const [original, { source }] = [device({ expires }), world.member(1).part];
       const short = verify((await source.twinOf(original)).twin);

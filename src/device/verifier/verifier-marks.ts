@@ -1,6 +1,6 @@
 /**
- * Versions up to 0.4.0 stored no bundle for commands, but only the newest generation and root, beside the memory of
- * heads. These marks limit the first bundle that is stored. The files stay, for those versions.
+ * Reads the marks that versions up to 0.4.0 stored for commands instead of a bundle: the newest generation and root,
+ * beside the memory of heads. They limit the first bundle that is stored.
  */
 import { basename, dirname, join } from "node:path";
 
@@ -15,7 +15,7 @@ import type { RootMark } from "../../ca/core/roots/root-history.js";
 const readMark = tuple<RootMark>({ key: bytes(33), notAfter: uint() });
 
 export interface VerifierMarks {
-  /** 0 if no earlier version has verified anything of this mesh. */
+  /** 0 without a stored mark. */
   readonly minimumGeneration: number;
   readonly minimumRoot: RootMark | undefined;
 }
