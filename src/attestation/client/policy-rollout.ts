@@ -1,11 +1,9 @@
 /**
- * Checks that a registrar runs against the committee before changing a fleet's appraisal policy
- * (docs/protocol/attestation.md, sections 11 and 12).
+ * The trial that a registrar runs against the committee before changing a fleet's appraisal policy
+ * (docs/protocol/attestation.md, section 12).
  */
-import { lacks } from "../../base/compat/peer.js";
 import { ATTESTATION_REASON } from "../../ca/core/attestation-record.js";
 import { type Validators, askPatiently } from "../../ca/client/swarm-signature.js";
-import { committeeOutdated } from "../core/compat/member-revision.js";
 import { ATTESTATION_PATH } from "../core/paths.js";
 import {
   TRIAL_PAGE_BYTES,
@@ -55,7 +53,7 @@ async function verdictsOf(
 
 /**
  * Returns for each device the newest verdict that more than f members report.
- * @throws SwarmkeepError `committee-outdated`, or a member's error if at most f have answered
+ * @throws a member's error if at most f have answered
  */
 export async function tryPolicy(committee: Committee, request: Omit<TrialRequest, "from">): Promise<Trial> {
   const { f } = committee.quorum;
@@ -63,11 +61,7 @@ export async function tryPolicy(committee: Committee, request: Omit<TrialRequest
     committee.members.map((member) => verdictsOf(committee.client(member), request)),
   );
   const answers = results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
-  if (answers.length <= f) {
-    const errors = results.flatMap((result): unknown[] => (result.status === "rejected" ? [result.reason] : []));
-    const other = errors.find((error) => !lacks("policy-trials", error));
-    throw other ?? committeeOutdated("a trial", answers.length, f + 1);
-  }
+  if (answers.length <= f) throw results.find((result) => result.status === "rejected")?.reason;
   const reports = answers.flatMap(({ verdicts }) => verdicts);
   const failed = ({ reason }: TrialVerdict): number => Number(reason !== ATTESTATION_REASON.accepted);
   const confirmed = agreedByMoreThan(f, reports, (verdict) => JSON.stringify(verdict));

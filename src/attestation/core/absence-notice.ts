@@ -1,7 +1,7 @@
 /**
  * A notice of absence: the entry of the log by which the committee states that devices of one word have missed their
- * first deadline (docs/protocol/attestation.md, section 7). It has the form of a record's payload, so that every
- * released member can read the batch, and is never signed as a record.
+ * first deadline (docs/protocol/attestation.md, section 7). It has the form of a record's payload, so that a
+ * batch has one kind of entry, and is never signed as a record.
  */
 import { ATTESTATION_REASON, type AttestationRecord, attestationPayload } from "../../ca/core/attestation-record.js";
 import { NO_KEY } from "../../ca/core/first-boot.js";

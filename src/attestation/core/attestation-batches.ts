@@ -10,10 +10,9 @@ import { type Reader, bytes, extendedTuple, list, nullable, tuple, uint } from "
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { type PartialAnswer, decodePartialAnswer, encodePartialAnswer } from "../../committee/core/api.js";
-import { RECORDS_FOR_ANY_MEMBER } from "./compat/batch-size.js";
 
 /** Pending records per page. */
-export const PAGE_RECORDS = RECORDS_FOR_ANY_MEMBER;
+export const PAGE_RECORDS = 2_048;
 
 const bytesOf = (records: number): number => records * (MAXIMUM_RECORD_LENGTH + 3) + 256;
 /** Maximum length in bytes of a message with a complete batch, and of one with a page. */

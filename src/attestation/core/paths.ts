@@ -1,5 +1,4 @@
 /** Paths of attestation's routes (docs/protocol/http.md, section 1). */
-import { CAPABILITY_PATH } from "../../base/compat/capabilities.js";
 
 export const ATTESTATION_PATH = {
   verdict: "/v1/attestation",
@@ -9,8 +8,8 @@ export const ATTESTATION_PATH = {
   tpmActivation: "/v1/attestation/tpm",
   /** Returns a fleet's current appraisal policy, given its SHA-256 in hex. */
   appraisalPolicy: "/v1/attestation/policy",
-  /** Returns the revision of the appraisal rules that the member implements (`member-revision.ts`). */
-  revision: CAPABILITY_PATH.revision,
+  /** Returns the revision of the appraisal rules that the member implements. Swarmkeep 0.7.0 asks for it. */
+  revision: "/v1/attestation/revision",
   /** Lets a registrar test a policy before setting it (`policy-trial.ts`). */
   trial: "/v1/attestation/trial",
   leaves: "/v1/attestation/leaves",

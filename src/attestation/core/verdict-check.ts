@@ -16,7 +16,7 @@ export interface VerdictCheck {
   readonly evidence: Uint8Array;
   readonly policy: Uint8Array;
   readonly head: SignedDrlHead;
-  /** The revision of the appraisal rules to apply. Omitted for revision 1. */
+  /** The sender's revision of the appraisal rules. Members of Swarmkeep 0.7.0 apply revision 1 without it. */
   readonly revision?: number | undefined;
 }
 

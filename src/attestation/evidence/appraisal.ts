@@ -16,7 +16,6 @@ import { type Claims, ENDORSEMENT_AUTHORITY, type EvidenceKind } from "./evidenc
 import { judge } from "./findings.js";
 import { evidenceKind } from "./kinds.js";
 import { type AttestationPolicy, decodePolicy, policyDigest } from "./policy.js";
-import { type Revision, revisionOfPolicy } from "./compat/revision.js";
 import { type ActivationTrust, verifyActivation } from "./tpm/activation.js";
 
 /** Digest of the CBOR array [[name, value], ...] by ascending name. */
@@ -101,8 +100,6 @@ export interface Appraisal {
 export interface Appraised {
   readonly payload: Uint8Array;
   readonly claims: Claims;
-  /** The oldest revision of the appraisal rules that produces this payload. */
-  readonly revision: Revision;
 }
 
 /**
@@ -120,7 +117,7 @@ export function appraised(appraisal: Appraisal): Appraised {
   const verdict = verdictOn(evidenceKind(kind), claims, policy);
   const times = { issued, expires: issued + policy.maximumAge };
   const payload = attestationPayload({ generation, index, key, kind, policy: policyHash, nonce, ...times, ...verdict });
-  return { payload, claims, revision: claims.revision ?? revisionOfPolicy(policy) };
+  return { payload, claims };
 }
 
 /** Appraises evidence and returns the payload of the resulting attestation record. @throws as `appraised` */

@@ -6,7 +6,6 @@ import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
 import { bytes, extendedTuple } from "../../base/encoding/reader.js";
 import { malformed } from "../../base/encoding/refusal.js";
 import { concatBytes, equalBytes } from "../../base/crypto/bytes.js";
-import { revisionClaim } from "./compat/first-revision.js";
 import {
   type Collateral,
   type PlatformStatus,
@@ -17,7 +16,7 @@ import {
 } from "./dcap-collateral.js";
 import { type Tee, parseDcapQuote, readEnclaveReport } from "./dcap-quote.js";
 import { EvidenceError } from "./errors.js";
-import type { Claims, VendorRoots } from "./evidence.js";
+import type { VendorRoots } from "./evidence.js";
 import { isSignedBy, keyOfPoint } from "./keys.js";
 import { type Paravisor, paravisorItems, readParavisor } from "./paravisor.js";
 import { verifyChain } from "./vendor-certificate.js";
@@ -60,7 +59,7 @@ export function decodeDcap(evidence: Uint8Array): DcapEvidence {
   return readEvidence(decodeCbor(evidence, "evidence", limits), "evidence");
 }
 
-export interface VerifiedQuote extends PlatformStatus, Pick<Claims, "revision">, Pick<DcapEvidence, "paravisor"> {
+export interface VerifiedQuote extends PlatformStatus, Pick<DcapEvidence, "paravisor"> {
   readonly report: Uint8Array;
 }
 
@@ -123,5 +122,5 @@ export function verifyDcap(
     quotingEnclave,
     module: moduleOf(quote.report),
   });
-  return { report: quote.report, paravisor, ...platformState, ...revisionClaim(quote.version >= 5) };
+  return { report: quote.report, paravisor, ...platformState };
 }

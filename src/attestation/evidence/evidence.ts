@@ -37,8 +37,6 @@ export interface Claims {
   readonly boot?: Boot | undefined;
   /** Whether the registers or their signature rely on SHA-1, which needs the approval of a policy. */
   readonly usesSha1?: boolean | undefined;
-  /** 2 if members that implement only revision 1 of the appraisal rules refuse this evidence (`compat/revision.ts`). */
-  readonly revision?: 2 | undefined;
 }
 
 export interface EvidenceKind {

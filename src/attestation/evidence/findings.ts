@@ -1,6 +1,6 @@
 /**
  * Everything that a policy objects to in the claims of a machine, in the order of docs/protocol/attestation.md, section
- * 2. `evidence/compat/revision.ts` defines revisions.
+ * 2.
  */
 import { bytesToHex } from "@noble/hashes/utils.js";
 
@@ -23,7 +23,7 @@ export interface Finding extends Pick<AttestationVerdict, "reason" | "detail"> {
 }
 
 /**
- * Returns "name: cause". Rule failures reuse the reason codes for measurements, since revision 1 knows no other codes.
+ * Returns "name: cause". Rule failures reuse the reason codes for measurements.
  */
 function detailOf(name: string, { event, problem }: Objection): string {
   const detail = `${name}: ${event === undefined ? "" : `${eventInWords(event)} `}${problem}`;

@@ -1,4 +1,4 @@
-/** All kinds of evidence. Each is a file in `kinds/` and a line here, and one in `compat/revision.ts`. */
+/** All kinds of evidence. Each is a file in `kinds/` and a line here. */
 import { EvidenceError } from "./errors.js";
 import type { EvidenceKind } from "./evidence.js";
 import { nitro } from "./kinds/nitro.js";

@@ -13,7 +13,6 @@ import { malformed } from "../../base/encoding/refusal.js";
 import * as v from "../../base/encoding/schema.js";
 import { IMAGE_SIGNER } from "./boot/image-signature.js";
 import { ByteReader } from "./byte-reader.js";
-import { revisionClaim } from "./compat/first-revision.js";
 import { EvidenceError } from "./errors.js";
 import { type Claims, ENDORSEMENT_AUTHORITY, type EvidenceKind, lengths, nonceOf } from "./evidence.js";
 import { keyOfModulus } from "./keys.js";
@@ -131,7 +130,6 @@ export function behindParavisor(hardware: Claims, paravisor: Paravisor | undefin
       ...[...(guest?.measurements ?? [])].filter(([name]) => !OF_KEYS.includes(name)),
     ]),
     endorsement: undefined,
-    ...revisionClaim(true),
   };
 }
 

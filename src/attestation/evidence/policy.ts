@@ -1,7 +1,6 @@
 /**
  * Appraisal policies define which evidence a machine must present and which software it may run. All members use the
  * same encoded policy, which records identify by its SHA-256 (docs/protocol/attestation.md, section 2).
- * `evidence/compat/revision.ts` defines revisions.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -12,7 +11,7 @@ import { boolean, bytes, expectAscending, extendedTuple, list, text, tuple, uint
 import { malformed } from "../../base/encoding/refusal.js";
 import { compareBytes, equalBytes } from "../../base/crypto/bytes.js";
 import { type BootRules, bootRulesValue, readBootRules } from "./boot/rules.js";
-import { laterPartsOfKind } from "./compat/revision.js";
+import { laterPartsOfKind } from "./revision.js";
 
 /**
  * Limits of an attestation record's validity in seconds. It starts at the time of a revocation head, which may be half
@@ -67,8 +66,8 @@ const readPolicy = tuple<AttestationPolicy>({
 const byName = <T extends { readonly name: string }>(a: T, b: T): number => (a.name < b.name ? -1 : 1);
 
 /**
- * Encodes one kind's policy. If revision 1 would misjudge it, the rules field is included even when empty, which makes
- * members with that revision reject the policy.
+ * Encodes one kind's policy. A row of revision 2 ends with the rules, even if they are empty. The digests of stored
+ * policies depend on this.
  */
 function rowOf(policy: KindPolicy): CborValue[] {
   const { kind, measurements, versions, statuses, acceptsDebug, rules } = policy;

@@ -1,6 +1,5 @@
 /**
  * Chains of certificates of hardware vendors (RFC 5280): finds them among other certificates, and verifies them.
- * `evidence/compat/revision.ts` defines revisions.
  */
 import { type X509Certificate, createHash } from "node:crypto";
 
@@ -74,7 +73,7 @@ const verifiedIssuers = new WeakMap<X509Certificate, string>();
 function hasSigned(issuer: VendorCertificate, { encoded, x509, algorithm }: VendorCertificate, field: string): boolean {
   // Check the algorithm first, because OpenSSL would also accept MD5.
   signatureAlgorithm(algorithm, field);
-  // OpenSSL also accepts BER after the signed part, which anyone can alter. Require DER there, as revision 1 does.
+  // OpenSSL also accepts BER after the signed part, which anyone can alter. Require DER there.
   const outer = readSequence(encoded, field, "certificate");
   outer.any();
   if (!outer.skipIf(algorithm)) return false;

@@ -18,7 +18,6 @@ import { COSE_ALG } from "../../base/statements/cose.js";
 import { deviceRevoked, refused } from "../../base/statements/errors.js";
 import { committeeTrust, notInOffice } from "../../committee/node/published.js";
 import { type AgentProofs, type IssuingOptions, expectSameChannel, issuanceLedger } from "../../ca/node/published.js";
-import { isUniversal } from "../evidence/compat/revision.js";
 import type { PendingRecords } from "./pending-records.js";
 import type { LastClaims } from "./policy-trials.js";
 import { verifyRequester } from "./requester.js";
@@ -34,11 +33,6 @@ export interface AttestingOptions extends Pick<
   /** If omitted, no code is valid, and no certificate after its grace. */
   readonly proofs?: AgentProofs;
   readonly verdictChecks?: Pick<VerdictChecks, "check">;
-  /**
-   * Checks that a quorum implements this revision of the appraisal rules.
-   * @throws SwarmkeepError `committee-outdated` unless enough members judge by this revision to sign a record
-   */
-  readonly expectRevision: (revision: number) => Promise<void>;
   readonly lastClaims?: Pick<LastClaims, "add">;
   /** Rate limiter keyed by device. */
   readonly quota: TokenBuckets;
@@ -50,8 +44,8 @@ export const ATTESTATION_QUOTA = { perSecond: 1 / 60, burst: 20 } as const;
 /**
  * Verifies an attestation request, appraises its evidence, and returns this member's partial signature over the record.
  * @param binding the `tls-exporter` of the connection
- * @throws SwarmkeepError of kind `refused`: `verdict-differs` if the device expects another record,
- *   `committee-outdated`; Refusal and EvidenceError for evidence that no record can be made of; LedgerError if the
+ * @throws SwarmkeepError of kind `refused`: `verdict-differs` if the device expects another record;
+ *   Refusal and EvidenceError for evidence that no record can be made of; LedgerError if the
  *   device's state cannot be proven; `records-waiting` as `PendingRecords.add`
  */
 export async function coSignAttestation(
@@ -84,8 +78,7 @@ export async function coSignAttestation(
   const { policy, evidence } = request;
   const activations = { externalAad, generation, groupKey: keys.bls, bls: checks.bls };
   const appraisal = { index, key, kind, evidence, policy, head, trust: activations };
-  const { payload, claims, revision } = appraised(appraisal);
-  if (!isUniversal(revision)) await options.expectRevision(revision);
+  const { payload, claims } = appraised(appraisal);
   if (!equalBytes(sha256(payload), recordHash)) {
     const { reason, detail } = decodeAttestationPayload(payload);
     throw refused(

@@ -97,7 +97,7 @@ export async function signBatch(
     });
     if (answers.length < needed) {
       if (payloads.length <= PAGE_RECORDS) return undefined;
-      // Retry with a smaller batch: members may run an older version or have slow connections.
+      // Retry with a smaller batch: members may have slow connections.
       size = PAGE_RECORDS;
       continue;
     }

@@ -5,10 +5,8 @@ import {
   type DaemonHost,
   type DaemonModule,
   type ValidatorModule,
-  notInOffice,
 } from "../../committee/node/published.js";
 import { isAttestedValidator } from "../ledger/attested-validators.js";
-import { CommitteeRevisions } from "./compat/committee-revisions.js";
 import { VerdictChecks } from "./verdict-checks.js";
 import { verdictRoutes } from "./verdict-routes.js";
 import type { AgentProofs, IssuingHost } from "../../ca/node/published.js";
@@ -22,22 +20,14 @@ export async function openAttestation(host: DaemonHost<IssuingHost>, proofs: Age
   const { projection, log } = host;
   projection.register(AttestationLogState);
   const office = (): CommitteeTerm["speaking"] => term().speaking;
-  const revisions = new CommitteeRevisions(nowSeconds);
-  const expectRevision = async (revision: number): Promise<void> => {
-    const peers = office()?.peers;
-    if (peers === undefined) throw notInOffice();
-    await revisions.expect(peers, revision);
-  };
   const verdictChecks = new VerdictChecks({
     office,
-    revisions,
     everySeconds: () => Number(projection.genesis?.parameters.headSeconds ?? 0n),
     nowSeconds,
     log,
   });
   const address = host.mesh.attestationLog;
-  if (address === undefined)
-    return { routes: verdictRoutes({ issuing, proofs, verdictChecks, expectRevision, pending: undefined }) };
+  if (address === undefined) return { routes: verdictRoutes({ issuing, proofs, verdictChecks, pending: undefined }) };
 
   const { openAttestationLog } = await import("./open-log.js");
   const { attestationLogRoutes } = await import("./log-routes.js");
@@ -45,7 +35,7 @@ export async function openAttestation(host: DaemonHost<IssuingHost>, proofs: Age
   const { keeper, pending, signatures, deadlines } = opened;
   return {
     routes: [
-      ...verdictRoutes({ issuing, proofs, verdictChecks, expectRevision, pending }),
+      ...verdictRoutes({ issuing, proofs, verdictChecks, pending }),
       ...attestationLogRoutes(opened, signingStatus),
     ],
     // Runs in the background, because it waits for other members.

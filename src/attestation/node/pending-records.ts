@@ -8,7 +8,6 @@ import { PAGE_RECORDS, type PendingPage } from "../core/attestation-batches.js";
 import { MAXIMUM_BATCH } from "../core/attestation-chain.js";
 import type { Journal } from "../../base/runtime/journal.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import { evictedLeaves } from "./compat/evicted-records.js";
 import { type Tenant, TenantCounts, UNKNOWN_TENANT } from "./fair-order.js";
 import { LoggedLeaves } from "./logged-leaves.js";
 import { hashLeaf, leafOf, summaryOf } from "./record-summary.js";
@@ -247,7 +246,8 @@ export class PendingRecords {
     const known = this.#records.get(leafOf(payload));
     if (known === undefined) {
       const ofDevice = this.#ofDevice.get(summaryOf(payload).index) ?? [];
-      for (const leaf of evictedLeaves(ofDevice, MAXIMUM_OF_DEVICE)) this.#forget(leaf);
+      // A journal of Swarmkeep 0.2.0 has no entry for the oldest record that its writer evicted to make room.
+      if (ofDevice.length >= MAXIMUM_OF_DEVICE) this.#forget(ofDevice[0] as string);
     }
     return Object.assign(known ?? this.#remember(payload), { sequence });
   }

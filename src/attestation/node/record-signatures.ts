@@ -39,8 +39,8 @@ export class RecordSignatures {
   }
 
   /**
-   * Whether a passing record needs a signature or t reports. The contracts decide, since dishonest members could claim
-   * to run an older version, which keeps no signatures and cannot read pages or journals that have one.
+   * Whether a passing record needs a signature or t reports. The release of the contracts decides, so that all members
+   * apply the same rule, whatever any of them claims.
    * @throws LedgerError
    */
   async areRequired(): Promise<boolean> {

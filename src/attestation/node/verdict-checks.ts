@@ -7,8 +7,8 @@ import { randomInt } from "node:crypto";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 
-import { type Appraisal, appraised } from "../evidence/appraisal.js";
-import type { CommitteeRevisions } from "./compat/committee-revisions.js";
+import { type Appraisal, recordPayload } from "../evidence/appraisal.js";
+import { REVISION } from "../evidence/revision.js";
 import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { expectToken } from "../../base/net/server-errors.js";
@@ -19,19 +19,14 @@ import type { Logger } from "../../base/runtime/log.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { type CalledRoute, type InOfficeParts, expectValidator } from "../../committee/node/published.js";
 import type { IssuingOptions } from "../../ca/node/published.js";
-import { isWithinRevision, questionsBySeat } from "./compat/verdict-questions.js";
 
 /** Rate limit per member. Each check takes two requests. */
 const CHECKS = { perSecond: 2, burst: 8 } as const;
 
-/**
- * Returns the SHA-256 of the record's payload, or zeros if the requested revision of the appraisal rules refuses the
- * evidence.
- */
-function verdictOn(appraisal: Appraisal & VerdictCheck): Uint8Array {
+/** Returns the SHA-256 of the record's payload, or zeros if the appraisal rules refuse the evidence. */
+function verdictOn(appraisal: Appraisal): Uint8Array {
   try {
-    const { payload, revision } = appraised(appraisal);
-    return isWithinRevision(revision, appraisal.revision) ? sha256(payload) : new Uint8Array(32);
+    return sha256(recordPayload(appraisal));
   } catch (error) {
     if (error instanceof SwarmkeepError) return new Uint8Array(32);
     throw error;
@@ -62,7 +57,6 @@ export function verdictCheckRoute({
 export interface VerdictChecksOptions {
   /** Returns the peers and their participation tracker, or undefined if this validator is not in office. */
   readonly office: () => Pick<InOfficeParts, "peers" | "participation"> | undefined;
-  readonly revisions: Pick<CommitteeRevisions, "of">;
   /** Minimum seconds between two checks. */
   readonly everySeconds: () => number;
   readonly nowSeconds: () => number;
@@ -84,24 +78,21 @@ export class VerdictChecks {
 
   /**
    * Asks the other members to appraise the same evidence, unless a check ran recently. They also get a copy with one
-   * bit flipped, in random order, which exposes members that skip signature verification. Each member is tested against
-   * its own revision of the rules. Never rejects.
+   * bit flipped, in random order, which exposes members that skip signature verification. Never rejects.
    */
   async check(appraisal: Appraisal & VerdictCheck): Promise<void> {
-    const { office, revisions, everySeconds, nowSeconds, log } = this.#options;
+    const { office, everySeconds, nowSeconds, log } = this.#options;
     const parts = office();
     if (parts === undefined || nowSeconds() < this.#last + everySeconds()) return;
     this.#last = nowSeconds();
     try {
       const both = [appraisal, { ...appraisal, evidence: withBitChanged(appraisal.evidence) }];
       const ordered = randomInt(2) === 0 ? both : both.toReversed();
-      const questionsBy = (revision: number | undefined): Question[] =>
-        ordered
-          .map((one) => ({ ...one, revision }))
-          .map((one) => ({ body: encodeVerdictCheck(one), verdict: verdictOn(one) }));
-      const known = await revisions.of(parts.peers);
-      const asked = questionsBySeat(parts.peers.seats, known, questionsBy);
-      await Promise.all(asked.map(([seat, questions]) => this.#ask(parts, seat, questions)));
+      const questions = ordered.map((one) => ({
+        body: encodeVerdictCheck({ ...one, revision: REVISION }),
+        verdict: verdictOn(one),
+      }));
+      await Promise.all(parts.peers.seats.map((seat) => this.#ask(parts, seat, questions)));
     } catch (error) {
       log.warn({ error }, "the verdicts of the other members were not checked");
     }

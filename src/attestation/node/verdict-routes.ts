@@ -1,7 +1,7 @@
 /** The routes on which a validator appraises evidence (docs/protocol/attestation.md). */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { countForAddress } from "../../base/net/request-rate.js";
-import { REVISION } from "../evidence/compat/revision.js";
+import { REVISION } from "../evidence/revision.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { MAXIMUM_ACTIVATION_REQUEST } from "../evidence/tpm/activation.js";
 import { MAXIMUM_ATTESTATION_LENGTH } from "../core/attestation-request.js";
@@ -21,7 +21,6 @@ import { AttestationLogState } from "../ledger/attestation-log-state.js";
 export interface VerdictRouteOptions extends Pick<AttestingOptions, "proofs"> {
   readonly issuing: IssuingOptions;
   readonly verdictChecks: VerdictChecks;
-  readonly expectRevision: AttestingOptions["expectRevision"];
   /** Undefined if the mesh has no log of attestation records. */
   readonly pending: PendingRecords | undefined;
 }

@@ -1,8 +1,6 @@
 /** `attest log` and `attest policy set | show`: the log of attestation records, and policies of fleets, on the ledger. */
 import type { Command } from "commander";
 
-import { expectCommitteeJudges } from "../../attestation/client/compat/policy-support.js";
-import { isUniversal, revisionOfPolicy } from "../../attestation/evidence/compat/revision.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { decodePolicy, encodePolicy, policyDigest } from "../../attestation/evidence/policy.js";
 import { formatPolicyFile, parsePolicyFile } from "../../attestation/evidence/policy-file.js";
@@ -24,7 +22,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
 import { type CommandContext, action, describe, readInput } from "../../terminal/command.js";
 import { FLEET, fleetNumber } from "../shared/fleet-option.js";
-import { meshFileOf, text, withSharedRegistrar, withValidators } from "../shared/sessions.js";
+import { meshFileOf, text, withSharedRegistrar } from "../shared/sessions.js";
 
 const MESH_OPTION = ["--mesh <file>", "the mesh file; by default the one in the founder's folder"] as const;
 
@@ -76,9 +74,6 @@ async function setPolicy(context: CommandContext, options: SetOptions, file?: st
     const mesh = options.mesh === undefined ? registrar.mesh : await readMeshFile(options.mesh);
     await withLedger(mesh, async (ledger) => {
       if (parsed !== undefined) await expectAgents(batchesFolder(registrar), ledger, fleetId, "appraisal policies");
-      if (parsed !== undefined && !isUniversal(revisionOfPolicy(parsed))) {
-        await withValidators(ledger, (validators) => expectCommitteeJudges(validators, parsed));
-      }
       const receipt = await withSender(ledger.endpoint, registrar, (sender) =>
         setAppraisalPolicy(ledger, sender, fleetId, encoded),
       );

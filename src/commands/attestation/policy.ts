@@ -19,7 +19,7 @@ import { type AttestationPolicy, RECORD_AGE, encodePolicy, policyDigest } from "
 import { withCommentsOf } from "../../attestation/evidence/policy-comments.js";
 import { formatPolicyFile, parsePolicyFile } from "../../attestation/evidence/policy-file.js";
 import { policyFor, policyWith } from "../../attestation/evidence/policy-making.js";
-import { revisionOfPolicy } from "../../attestation/evidence/compat/revision.js";
+import { revisionOfPolicy } from "../../attestation/evidence/revision.js";
 import { REVOCATION_LISTS } from "../../attestation/evidence/versions.js";
 import { kindName, verdictInWords } from "../../attestation/evidence/words.js";
 import { readCertificates } from "./evidence-options.js";

@@ -202,8 +202,6 @@ describe("a fleet of machines with TPMs", () => {
     const signer = createHash("sha256").update(publicKey.export({ format: "der", type: "pkcs1" }));
     expect(Buffer.from(measurements.get("imageSigner") ?? [])).to.deep.equal(signer.digest());
     expect(boot?.explained.get(11)).to.have.length(1);
-    // Members of Swarmkeep 0.2.0 could not read it.
-    expect((await claims(ofSystemd, policyOf({ pcr11: NONCE }))).revision).to.equal(undefined);
   });
 
   it("makes evidence of the files of tpm2_quote, in any order and in each of their formats", async () => {
@@ -244,11 +242,11 @@ describe("a fleet of machines with TPMs", () => {
       const files = await Promise.all(["message", "signature", "registers", "tss"].map((name) => machine.read(name)));
       const both = TPM2.verify(tpmEvidenceFromFiles(files) as Uint8Array, 0);
       expect([...both.measurements.keys()]).to.deep.equal(["attestationKey", "pcr7"]);
-      expect(both).to.include({ usesSha1: false, revision: 2 });
+      expect(both).to.include({ usesSha1: false });
 
       await allocate("sha1:all+sha256:none");
       const old = await claims();
-      expect(old).to.include({ usesSha1: true, revision: 2 });
+      expect(old).to.include({ usesSha1: true });
       const measured = { attestationKey: old.measurements.get("attestationKey") };
       await expectFailure(claims(source(), policyOf(measured)), "no-register-bank");
       await enrolled(policyOf({ ...measured, pcr0: new Uint8Array(20) }, { rules: { acceptsSha1: true } }));

@@ -37,7 +37,6 @@ export function attestingOptions(
       prove: (index: number) => (mesh.revoked.has(index) ? Promise.reject(deviceRevoked(index)) : Promise.resolve()),
     },
     nowSeconds: now,
-    expectRevision: () => Promise.resolve(),
     quota: new TokenBuckets(quota),
   } as unknown as AttestingOptions;
 }

@@ -50,7 +50,6 @@ export function innerBootTargets(): readonly FuzzTarget[] {
     log: logOf(EVENTS),
     bank: "sha256",
     registers: registersAfter([...EVENTS, later]),
-    needsLog: true,
   } as const;
   // Damaged records are skipped without an error; the fuzzer has to see that some inputs had that effect.
   const expectExplained = (log: Uint8Array | null): void => {

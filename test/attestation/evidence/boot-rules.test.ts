@@ -193,7 +193,7 @@ describe("rules over the event log", () => {
       `821a00015180818501818274${name}815820${"ab".repeat(32)}8080f4`,
     );
     const later = file(`,"pcr7":"${"cd".repeat(32)}","imageSigner":"${"ef".repeat(32)}"`);
-    expect(later.at(-1), "an empty map, which revision 1 refuses").to.equal(0xa0);
+    expect(later.at(-1), "an empty map of rules").to.equal(0xa0);
     expect(codeOfCall(() => decodePolicy(Uint8Array.from(later.subarray(0, -1)).with(7, 0x85)))).to.equal("malformed");
   });
 
@@ -238,12 +238,10 @@ describe("the default policy of a TPM", () => {
     expect(quoteNeeds({ maximumAge: 3_600, kinds: [wide] })).to.deep.equal({
       registers: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 12, 14],
       banks: ["sha384"],
-      needsLog: false,
       needsImageSignature: false,
     });
     expect(quoteNeeds(only({ secureBoot: true }))).to.deep.include({
       banks: ["sha256", "sha384", "sha512"],
-      needsLog: true,
     });
   });
 });
@@ -254,17 +252,12 @@ describe("registers that were extended after the firmware's log", () => {
 
   it("fails only those boot rules whose PCR the event log does not explain", () => {
     const claims = quoted(registersAfter([...GOOD, { register: 7, measured: "later" }]), log);
-    expect([claims.measurements.has("pcr7"), claims.measurements.has("secureBoot"), claims.revision]).to.deep.equal([
-      true,
-      false,
-      2,
-    ]);
+    expect([claims.measurements.has("pcr7"), claims.measurements.has("secureBoot")]).to.deep.equal([true, false]);
     expect(judge(claims, TPM2, rulesPolicy())).to.deep.equal({
       reason: 3,
       detail: "secureBoot: the event log does not explain PCR 7",
     });
     expect(detailOf(claims, only({ files: [hashOf("initrd 1")] }))).to.equal("");
-    expect(quoted(registersAfter([...GOOD, { register: 9, measured: "later" }]), log).revision).to.equal(undefined);
   });
 
   it("completes the firmware's event log with systemd's later measurements", () => {
@@ -286,22 +279,19 @@ describe("registers that were extended after the firmware's log", () => {
       [[...separators, ...own], { systemdLog }],
     ] as const) {
       const registers = registersAfter([...GOOD, ...later]);
-      const claims = quoted(
-        registers,
-        eventLogToSend({ log, bank: "sha256", registers, needsLog: false, ...options }) ?? log,
-      );
-      expect([detailOf(claims, policy), claims.revision]).to.deep.equal(["", undefined]);
+      const claims = quoted(registers, eventLogToSend({ log, bank: "sha256", registers, ...options }) ?? log);
+      expect(detailOf(claims, policy)).to.equal("");
     }
   });
 
-  it("omits an incomplete event log unless the policy needs it, for the sake of older members", () => {
+  it("sends an incomplete event log, but none that members cannot parse", () => {
     const options = {
       log,
       bank: "sha256",
       registers: registersAfter([...GOOD, { register: 0, measured: "unknown" }]),
     } as const;
-    expect(eventLogToSend({ ...options, needsLog: false })).to.equal(null);
-    expect(eventLogToSend({ ...options, needsLog: true })).to.deep.equal(log);
+    expect(eventLogToSend(options)).to.deep.equal(log);
+    expect(eventLogToSend({ ...options, log: log.subarray(0, -1) })).to.equal(null);
   });
 });
 

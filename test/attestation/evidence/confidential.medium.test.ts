@@ -55,16 +55,15 @@ describe("SEV-SNP of several generations", () => {
     expect(codes).to.deep.equal(["evidence-unsupported", "done", "done", "done", "done", "evidence-unsupported"]);
   });
 
-  it("may mask the chip, which members of revision 1 refuse, but not name another one", () => {
+  it("may mask the chip, but not name another one", () => {
     for (const root of ["Milan", "Turin"] as const) {
-      expect(claimsOf(snpMachine({ root, isMasked: true })).revision).to.equal(2);
-      expect(claimsOf(snpMachine({ root })).revision).to.equal(undefined);
+      expect(refusal(snpMachine({ root, isMasked: true }))).to.equal("done");
       expect(refusal(snpMachine({ root, certifiedChip: new Uint8Array(8).fill(1) }))).to.equal("evidence-forged");
       expect(refusal(snpMachine({ root, certifiedChip: new Uint8Array() }))).to.equal("evidence-forged");
     }
   });
 
-  it("is refused with BER around the signature of a certificate, as by members of revision 1", () => {
+  it("is refused with BER around the signature of a certificate", () => {
     const { kind, evidence } = snpMachine();
     const { report, certificates } = decodeSevSnp(evidence);
     const parts = readSequence(certificates[0]!, "vcek", "certificate");
@@ -105,10 +104,7 @@ describe("SEV-SNP of several generations", () => {
 describe("quotes of version 5", () => {
   it("have the measurements of version 4, and with TDX 1.5 those of service machines", () => {
     for (const tee of ["sgx", "tdx"] as const) {
-      expect(claimsOf(intelMachine(tee, { version: 5 }))).to.deep.equal({
-        ...claimsOf(intelMachine(tee)),
-        revision: 2,
-      });
+      expect(claimsOf(intelMachine(tee, { version: 5 }))).to.deep.equal(claimsOf(intelMachine(tee)));
     }
     const { measurements } = claimsOf(intelMachine("tdx", { version: 5, current: [5, 1, 5] }));
     expect(measurements.get("serviceTd")).to.deep.equal(new Uint8Array(48).fill(9));
@@ -144,8 +140,8 @@ describe("quotes of version 5", () => {
 });
 
 describe("a Nitro document of indefinite length", () => {
-  it("has the same claims, from revision 2", () => {
-    expect(claimsOf(nitroEnclave({ isIndefinite: true }))).to.deep.equal({ ...claimsOf(nitroEnclave()), revision: 2 });
+  it("has the same claims", () => {
+    expect(claimsOf(nitroEnclave({ isIndefinite: true }))).to.deep.equal(claimsOf(nitroEnclave()));
   });
 });
 
@@ -162,7 +158,7 @@ describe("confidential machines of Azure", () => {
   it("show the registers and the nonce of their virtual TPM, or else their user data", () => {
     for (const machine of [amd, intel]) {
       const claims = claimsOf(made(machine, machine.quote));
-      expect(claims).to.deep.include({ nonce: NONCE, revision: 2 });
+      expect(claims).to.deep.include({ nonce: NONCE });
       expect([...claims.measurements.keys()]).to.include.members(["paravisor", "vtpmKey", "pcr4", "secureBoot"]);
       const alone = claimsOf(made(machine));
       expect(alone.nonce).to.deep.equal(USER_DATA);

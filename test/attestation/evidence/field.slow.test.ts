@@ -163,19 +163,6 @@ withVectors("evidence from the field", () => {
       expect(codeOfCall(() => withQuote("tpm/gce-nonce9009-sha1.json"))).to.equal("evidence-unbound");
     });
 
-    it("marks the evidence that members of Swarmkeep 0.2.0 refuse", () => {
-      const later = manifest
-        .filter((entry) => entry.type === "files" && claimsOf(entry.files.map(read), timeOf(entry)).revision === 2)
-        .map(({ name }) => name);
-      expect(later).to.include.members([
-        "snp/ms-genoa",
-        "snp/azure-genoa-hcl",
-        "tdx/alibaba-v5",
-        "psa/psa-2_0_0_sign1",
-      ]);
-      expect(later).not.to.include("tdx/automata-v4").and.not.to.include("nitro/blocky");
-    });
-
     withTool("openssl", "the comparison of vendors' authorities with OpenSSL", () => {
       it("accepts the same authorities of TPMs as `openssl verify`, in 2026 and when many have expired", async () => {
         const all = certificatesOf("ek/authorities.pem");

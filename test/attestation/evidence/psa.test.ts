@@ -14,7 +14,7 @@ import { component, psaToken } from "./psa-device.js";
 const verify = (changes: Parameters<typeof psaToken>[1]) => PSA.verify(encodePsa(psaToken(NONCE, changes)), 0);
 
 describe("a token of PSA", () => {
-  it("refuses a PSA token with a P-521 key, as older members do", () => {
+  it("refuses a PSA token with a P-521 key", () => {
     expect(codeOfCall(() => PSA.verify(encodePsa(psaToken(NONCE, {}, "P-521")), 0))).to.equal("evidence-unsupported");
   });
 
@@ -47,10 +47,9 @@ describe("a token of PSA", () => {
     const first = { ...unmeasured, [-75_006]: [component(3), component(4)] };
     for (const changes of [{ 265: "http://arm.com/psa/2.0.0" }, first, { ...first, [-75_000]: "PSA_IOT_PROFILE_1" }]) {
       const claims = verify(changes);
-      expect(claims).to.deep.include({ nonce: NONCE, isDebug: false, revision: 2 });
+      expect(claims).to.deep.include({ nonce: NONCE, isDebug: false });
       expect([...claims.measurements].slice(1)).to.deep.equal([...measurements].slice(1));
     }
-    expect(verify({}).revision).to.equal(undefined);
     expect(verify({ ...unmeasured, [-75_007]: 1 }).measurements.get("components")).to.deep.equal(Uint8Array.of(0));
     for (const changes of [unmeasured, { ...first, [-75_000]: "OTHER" }, { 265: undefined }]) {
       expect(codeOfCall(() => verify(changes))).to.equal("malformed");

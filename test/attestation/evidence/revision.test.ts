@@ -1,15 +1,14 @@
 import { expect } from "chai";
 
-import { EVIDENCE_KINDS } from "../../../src/attestation/evidence/kinds.js";
-import { SOFTWARE } from "../../../src/attestation/evidence/kinds/software.js";
-import { revisionOfPolicy } from "../../../src/attestation/evidence/compat/revision.js";
+import { revisionOfPolicy } from "../../../src/attestation/evidence/revision.js";
+
+const revisionWith = (kind: number, name: string): number =>
+  revisionOfPolicy({ kinds: [{ kind, measurements: [{ name }], versions: [] }] });
 
 describe("the revision of a policy", () => {
-  it("raises a policy's revision if it names a new measurement of any hardware", () => {
-    const unlisted = EVIDENCE_KINDS.filter(
-      ({ number }) =>
-        revisionOfPolicy({ kinds: [{ kind: number, measurements: [{ name: "new" }], versions: [] }] }) === 1,
-    );
-    expect(unlisted, "kinds without a line in FIRST_NAMES").to.deep.equal([SOFTWARE]);
+  it("is 2 only if the policy names a measurement of hardware that revision 1 lacks", () => {
+    const first = ["pcr7", "launch", "enclave", "mrtd", "pcr0", "any", "components"];
+    expect(first.map((name, at) => revisionWith(at + 1, name))).to.deep.equal([1, 1, 1, 1, 1, 1, 1]);
+    expect(first.map((_, at) => revisionWith(at + 1, "new"))).to.deep.equal([2, 2, 2, 2, 2, 1, 2]);
   });
 });

@@ -125,7 +125,7 @@ describe("the log of attestation records under load", () => {
     expect((await world.log.head()).records).to.equal(1n);
   });
 
-  it("makes smaller batches with members that refuse large ones, as those of Swarmkeep 0.2.0 do", async () => {
+  it("makes smaller batches if too few members answer a large one", async () => {
     let giveUp = (): void => undefined;
     world = await LogWorld.open({
       now: () => systemClock.now(),

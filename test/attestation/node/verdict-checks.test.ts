@@ -68,7 +68,6 @@ describe("checks of other members' verdicts", () => {
     let now = 0;
     const checks = new VerdictChecks({
       office: () => ({ peers, participation }),
-      revisions: { of: async () => new Map([[2, 2]]) },
       everySeconds: () => 600,
       nowSeconds: () => now,
       log: silentLogger,

@@ -14,7 +14,7 @@ import { BANK_BYTES, type Bank } from "../../evidence/tpm/banks.js";
 import type { TpmCredential } from "../../evidence/tpm/make-credential.js";
 import type { SignedQuote } from "../../evidence/tpm/quote.js";
 import { parsePublicArea, parseTpmSignature } from "../../evidence/tpm/structures.js";
-import { supersedeIfLockable } from "../compat/lockable-key.js";
+import { supersedeIfLockable } from "./lockable-key.js";
 import {
   type EndorsementKey,
   type StoredCertificates,
@@ -27,7 +27,7 @@ import { failedFor } from "./tpm-failures.js";
 import { OWNER_PASSWORD, TpmSession } from "./tpm-session.js";
 
 /**
- * Handles in the range for owners ("Registry of Reserved TPM 2.0 Handles and Localities"). `compat/lockable-key.ts`
+ * Handles in the range for owners ("Registry of Reserved TPM 2.0 Handles and Localities"). `lockable-key.ts`
  * uses one more.
  */
 const HANDLE = { attestationKey: "0x81010a7e", deviceKey: DEVICE_KEY_HANDLE } as const;

@@ -121,7 +121,7 @@ export function tpm2Source(options: Tpm2Options = {}): EvidenceSource {
     const { measurements = [], rules = {} } = policy?.kinds.find(({ kind }) => kind === TPM2.number) ?? {};
     const listed = (wanted: string): readonly Uint8Array[] =>
       measurements.find(({ name }) => name === wanted)?.values ?? [];
-    const { banks, needsLog, needsImageSignature, registers: needed } = quoteNeeds(policy);
+    const { banks, needsImageSignature, registers: needed } = quoteNeeds(policy);
     const wanted = policy === undefined ? (options.registers ?? needed) : [...(options.registers ?? []), ...needed];
     const numbers = [...new Set(wanted)].toSorted((a, b) => a - b);
 
@@ -144,7 +144,7 @@ export function tpm2Source(options: Tpm2Options = {}): EvidenceSource {
     if (log === null && isDecisive)
       throw optionMissing("the policy needs the firmware's log, which it has not found", "--event-log <file>");
     const systemdLog = await readOfSystemd(runFolder, SYSTEMD.log);
-    const eventLog = log && eventLogToSend({ log, bank, registers, systemdLog, needsLog });
+    const eventLog = log && eventLogToSend({ log, bank, registers, systemdLog });
     const imageSignature = needsImageSignature
       ? await readImageSignature(runFolder, bank, registers.get(PCR.image))
       : undefined;

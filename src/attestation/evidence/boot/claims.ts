@@ -3,7 +3,6 @@
  * "explains" a PCR if replaying its events gives the quoted value.
  */
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { isOfFirstRevision, revisionClaim } from "../compat/first-revision.js";
 import { type EventLog, type LogEvent, banksOfLog, parseEventLog, registersOf } from "../event-log.js";
 import type { Claims } from "../evidence.js";
 import { BANK_BYTES, type Bank, PREFERRED_BANKS } from "../tpm/banks.js";
@@ -24,7 +23,7 @@ export interface QuotedBoot {
   readonly imageSignature?: ImageSignature | undefined;
 }
 
-export type BootClaims = Pick<Claims, "measurements" | "boot" | "usesSha1" | "revision">;
+export type BootClaims = Pick<Claims, "measurements" | "boot" | "usesSha1">;
 
 /**
  * Replays the log against the quote. A register that does not match is marked unexplained instead of forged, since the
@@ -58,19 +57,16 @@ function secureBootIn({ bank, explained }: Boot): Uint8Array | undefined {
 export function bootClaims(quoted: QuotedBoot): BootClaims {
   const { bank, registers, eventLog, imageSignature } = quoted;
   const measurements = new Map<string, Uint8Array>();
-  let isNew = bank === "sha1" || imageSignature !== undefined;
   let boot: Boot | undefined;
   if (eventLog !== null) {
-    const log = parseEventLog(eventLog, bank);
-    boot = bootOf(log, quoted);
+    boot = bootOf(parseEventLog(eventLog, bank), quoted);
     const secureBoot = secureBootIn(boot);
     if (secureBoot !== undefined) measurements.set("secureBoot", secureBoot);
-    isNew ||= !isOfFirstRevision(log, eventLog, bank, registers);
   }
   if (imageSignature !== undefined) {
     measurements.set(IMAGE_SIGNER, imageSigner(imageSignature, bank, registers.get(PCR.image)));
   }
-  return { measurements, boot, usesSha1: bank === "sha1", ...revisionClaim(isNew) };
+  return { measurements, boot, usesSha1: bank === "sha1" };
 }
 
 /**

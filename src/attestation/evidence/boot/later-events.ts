@@ -1,6 +1,6 @@
 /**
  * Adds what systemd has measured since the firmware's log ended, so that replaying the log gives the quoted PCR values.
- * Verifiers replay these events like all others. `evidence/compat/revision.ts` defines revisions.
+ * Verifiers replay these events like all others.
  */
 import { concatBytes, equalBytes, toBytes } from "../../../base/crypto/bytes.js";
 import { readHex } from "../../../base/encoding/hex.js";
@@ -75,7 +75,6 @@ export interface LogToSend extends Pick<QuotedBoot, "bank" | "registers"> {
   readonly log: Uint8Array;
   /** systemd's measurement log, which only root can read. systemd's separator event is recognised even without it. */
   readonly systemdLog?: Uint8Array | undefined;
-  readonly needsLog: boolean;
 }
 
 function completed({ log, bank, registers, systemdLog = new Uint8Array() }: LogToSend): Uint8Array {
@@ -91,15 +90,12 @@ function completed({ log, bank, registers, systemdLog = new Uint8Array() }: LogT
   return concatBytes(log.subarray(0, replayed.length), ...added);
 }
 
-/**
- * Returns the firmware's log with systemd's later events appended. Returns null if members could not parse it. Also
- * returns null if the policy does not need the log and members on revision 1 would refuse it.
- */
+/** Returns the firmware's log with systemd's later events appended; null if members could not parse it. */
 export function eventLogToSend(options: LogToSend): Uint8Array | null {
   try {
     const eventLog = completed(options);
-    const { revision } = bootClaims({ ...options, eventLog });
-    return options.needsLog || revision === undefined ? eventLog : null;
+    bootClaims({ ...options, eventLog });
+    return eventLog;
   } catch (error) {
     if (error instanceof Refusal) return null;
     throw error;

@@ -3,7 +3,6 @@ import type { AttestationPolicy } from "../policy.js";
 import { BANK_BYTES, type Bank, PREFERRED_BANKS } from "../tpm/banks.js";
 import { DEFAULT_REGISTERS } from "./claims.js";
 import { IMAGE_SIGNER } from "./image-signature.js";
-import { registersRead } from "./rule-checks.js";
 
 export { DEFAULT_REGISTERS };
 
@@ -18,8 +17,6 @@ export interface QuoteNeeds {
   readonly registers: readonly number[];
   /** Banks that can satisfy the policy, the best one first. */
   readonly banks: readonly Bank[];
-  /** Whether the event log affects the verdict, even if only the description of a failure. */
-  readonly needsLog: boolean;
   readonly needsImageSignature: boolean;
 }
 
@@ -34,7 +31,7 @@ export function registerNamed(name: string): number | undefined {
  */
 export function quoteNeeds(policy: AttestationPolicy | undefined, kind: number = TPM2): QuoteNeeds {
   if (policy === undefined) {
-    return { registers: DEFAULT_REGISTERS, banks: PREFERRED_BANKS, needsLog: true, needsImageSignature: true };
+    return { registers: DEFAULT_REGISTERS, banks: PREFERRED_BANKS, needsImageSignature: true };
   }
   const { measurements = [], rules = {} } = policy.kinds.find((one) => one.kind === kind) ?? {};
   const names = measurements.map(({ name }) => name);
@@ -50,7 +47,6 @@ export function quoteNeeds(policy: AttestationPolicy | undefined, kind: number =
   return {
     registers: [...new Set([...DEFAULT_REGISTERS, ...named])].toSorted((a, b) => a - b),
     banks: fitting.length > 0 ? fitting : allowed,
-    needsLog: names.includes("secureBoot") || registersRead(rules).length > 0 || rules.knownEvents !== undefined,
     needsImageSignature: names.includes(IMAGE_SIGNER),
   };
 }

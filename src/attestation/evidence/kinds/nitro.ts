@@ -8,7 +8,6 @@ import { type Reader, bytes, entry, list, map, nullable, optional, text, uint } 
 import { malformed } from "../../../base/encoding/refusal.js";
 import { concatBytes } from "../../../base/crypto/bytes.js";
 import { COSE_HEADER } from "../../../base/statements/cose.js";
-import { revisionClaim } from "../compat/first-revision.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type EvidenceKind, type VendorRoots, lengths } from "../evidence.js";
 import { isSignedBy } from "../keys.js";
@@ -111,7 +110,6 @@ export function nitro(roots: VendorRoots = AWS_ROOTS): EvidenceKind {
         status: undefined,
         // An enclave in debug mode has zeros instead of the digest of its image.
         isDebug: document.registers.get(0)?.every((byte) => byte === 0) ?? true,
-        ...revisionClaim(isIndefinite(message.payload)),
       };
     },
   };

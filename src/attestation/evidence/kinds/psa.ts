@@ -1,7 +1,6 @@
 /**
  * Attestation tokens of microcontrollers with Arm's Platform Security Architecture, as Trusted Firmware-M signs them
  * (RFC 9783, and the two profiles before it). No vendor certifies the key in a token, so that a policy lists it.
- * `evidence/compat/revision.ts` defines revisions.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 
@@ -10,7 +9,6 @@ import { decodeCoseSign1, sigStructure } from "../../../base/encoding/cose.js";
 import { type Reader, bytes, list, text, tuple, uint } from "../../../base/encoding/reader.js";
 import { malformed } from "../../../base/encoding/refusal.js";
 import { COSE_HEADER } from "../../../base/statements/cose.js";
-import { revisionClaim } from "../compat/first-revision.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type EvidenceKind, lengths, nonceOf } from "../evidence.js";
 import { type Hash, isSignedBy, keyOfInfo } from "../keys.js";
@@ -91,8 +89,7 @@ export const PSA: EvidenceKind = {
     if (hash === undefined) throw new EvidenceError("evidence-unsupported", field, "is not signed with ES256 or ES384");
     const signed = sigStructure(protectedHeader, new Uint8Array(), payload);
     const signer = keyOfInfo(key, "evidence.key");
-    // Refuse P-521, as members on revision 1 do. If newer members accepted it, the older ones would lose reputation for
-    // a differing verdict.
+    // Refuse P-521, as every revision of the appraisal rules does: all members have to reach the same verdict.
     if (signer.asymmetricKeyDetails?.namedCurve === "secp521r1") {
       throw new EvidenceError("evidence-unsupported", "evidence.key", "is on P-521, not on that of ES256 or ES384");
     }
@@ -106,7 +103,7 @@ export const PSA: EvidenceKind = {
     const claim = <T>(name: keyof typeof keys, read: Reader<T>): T =>
       entryOf(claims, keys[name], read, `${field}.${name}`);
     const readProfile = text(names.join(" or "), (name) => names.includes(name));
-    const profile = isFirst && !has(keys.profile) ? undefined : claim("profile", readProfile);
+    if (!isFirst || has(keys.profile)) claim("profile", readProfile);
     const isUnmeasured = isFirst && has(NO_MEASUREMENTS) && !has(keys.components);
     const components = isUnmeasured ? [] : claim("components", list(readComponent, 1, COMPONENT_NAMES.length));
     return {
@@ -121,7 +118,6 @@ export const PSA: EvidenceKind = {
       versions: new Map(),
       status: undefined,
       isDebug: claim("lifecycle", uint(0xffff)) >> 8 !== SECURED,
-      ...revisionClaim(profile !== PROFILE),
     };
   },
 };

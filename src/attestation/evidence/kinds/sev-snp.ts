@@ -9,7 +9,6 @@ import { decodeCbor, encodeCbor } from "../../../base/encoding/cbor.js";
 import { DER, DerReader, derOid } from "../../../base/encoding/der.js";
 import { bytes, extendedTuple, list, tuple } from "../../../base/encoding/reader.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { lacksTrailer, revisionClaim } from "../compat/first-revision.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type EvidenceKind, type VendorRoots, lengths, nonceOf } from "../evidence.js";
 import {
@@ -139,7 +138,6 @@ export function sevSnp(roots: VendorRoots = AMD_ROOTS): EvidenceKind {
       }
       const versions = report.versions(root);
       if (lists.length > 0) versions.set(REVOCATION_LISTS, issuerCount(lists));
-      const isMasked = report.signer === "VCEK" && report.chip === undefined;
       const claims: Claims = {
         nonce: nonceOf(report.reportData),
         measurements: report.measurements,
@@ -147,7 +145,6 @@ export function sevSnp(roots: VendorRoots = AMD_ROOTS): EvidenceKind {
         generation: root.toLowerCase(),
         status: undefined,
         isDebug: report.isDebug,
-        ...revisionClaim(isMasked || [...certificates, ...lists].some(lacksTrailer)),
       };
       return behindParavisor(claims, paravisor, time);
     },

@@ -20,11 +20,7 @@ export function sgx(roots: VendorRoots = INTEL_ROOTS): EvidenceKind {
     currentStatus: "UpToDate",
     identifying: { names: ["enclave", "signer"], otherwise: "any enclave" },
     verify(evidence, time): Claims {
-      const { report, status, evaluation, revision } = verifyDcap(
-        evidence,
-        { tee: "sgx", time, roots },
-        () => undefined,
-      );
+      const { report, status, evaluation } = verifyDcap(evidence, { tee: "sgx", time, roots }, () => undefined);
       const { enclave, signer, productId, version, reportData, attributes } = readEnclaveReport(report);
       return {
         nonce: nonceOf(reportData),
@@ -38,7 +34,6 @@ export function sgx(roots: VendorRoots = INTEL_ROOTS): EvidenceKind {
           ["tcbEvaluation", evaluation],
         ]),
         status,
-        ...(revision && { revision }),
         isDebug: ((attributes[0] as number) & DEBUG) !== 0,
       };
     },

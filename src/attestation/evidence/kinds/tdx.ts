@@ -42,19 +42,13 @@ export function tdx(roots: VendorRoots = INTEL_ROOTS): EvidenceKind {
     identifying: { names: ["mrtd", "paravisor"], otherwise: "any image" },
     needs: PARAVISOR_NEEDS,
     verify(evidence, time): Claims {
-      const { report, status, evaluation, revision, paravisor } = verifyDcap(
-        evidence,
-        { tee: "tdx", time, roots },
-        (signed) => ({
-          versions: [...signed.subarray(0, 16)],
-          current:
-            signed.length > CURRENT_VERSIONS
-              ? [...signed.subarray(CURRENT_VERSIONS, CURRENT_VERSIONS + 16)]
-              : undefined,
-          signer: signed.subarray(64, 112),
-          attributes: signed.subarray(112, 120),
-        }),
-      );
+      const { report, status, evaluation, paravisor } = verifyDcap(evidence, { tee: "tdx", time, roots }, (signed) => ({
+        versions: [...signed.subarray(0, 16)],
+        current:
+          signed.length > CURRENT_VERSIONS ? [...signed.subarray(CURRENT_VERSIONS, CURRENT_VERSIONS + 16)] : undefined,
+        signer: signed.subarray(64, 112),
+        attributes: signed.subarray(112, 120),
+      }));
       const measurements = Object.entries(MEASUREMENTS)
         .filter(([, at]) => at < report.length)
         .map(([name, at]) => [name, report.subarray(at, at + 48)] as const);
@@ -67,7 +61,6 @@ export function tdx(roots: VendorRoots = INTEL_ROOTS): EvidenceKind {
         // Any flag in the first byte marks a machine under debug. A migratable machine counts too, as its memory can be
         // exported.
         isDebug: attributes[0] !== 0 || ((attributes[3] as number) & MIGRATABLE) !== 0,
-        ...(revision && { revision }),
       };
       return behindParavisor(claims, paravisor, time);
     },

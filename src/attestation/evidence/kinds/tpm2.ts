@@ -9,7 +9,6 @@ import { DerReader } from "../../../base/encoding/der.js";
 import { readSubjectPublicKeyInfo } from "../../../base/encoding/public-key-info.js";
 import { bytes, extendedTuple, list, nullable, tuple } from "../../../base/encoding/reader.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
-import { revisionClaim } from "../compat/first-revision.js";
 import { EvidenceError } from "../errors.js";
 import { type Claims, type Endorsement, type EvidenceKind, lengths, ENDORSEMENT_AUTHORITY } from "../evidence.js";
 import { bootClaims } from "../boot/claims.js";
@@ -115,7 +114,7 @@ export const TPM2: EvidenceKind = {
     const quote = verifyQuote(parts);
     const { attestationKey } = quote;
     const { eventLog, imageSignature } = parts;
-    const { measurements, boot, revision } = bootClaims({ ...quote, eventLog, imageSignature });
+    const { measurements, boot } = bootClaims({ ...quote, eventLog, imageSignature });
     return {
       nonce: quote.nonce,
       measurements: new Map([
@@ -128,8 +127,6 @@ export const TPM2: EvidenceKind = {
       isDebug: false,
       boot,
       usesSha1: quote.usesSha1,
-      revision,
-      ...revisionClaim(quote.isNew),
       endorsement: parts.endorsement && checkEndorsement(parts.endorsement, attestationKey),
     };
   },

@@ -1,5 +1,5 @@
 /** The result of TPM2_Quote ("Trusted Platform Module Library", part 3, section 18.4), with the values of the registers in it. */
-import { constants, createHash, verify } from "node:crypto";
+import { createHash } from "node:crypto";
 
 import { concatBytes, equalBytes } from "../../../base/crypto/bytes.js";
 import { EvidenceError } from "../errors.js";
@@ -22,8 +22,6 @@ export interface Quote {
   readonly nonce: Uint8Array;
   /** The quoted registers, in the order of `SignedQuote.registers`. */
   readonly selected: readonly { readonly bank: Bank; readonly number: number }[];
-  /** Number of banks in the selection, including those without registers. */
-  readonly banks: number;
   readonly digest: Uint8Array;
 }
 
@@ -48,7 +46,7 @@ export function parseQuote(encoded: Uint8Array): Quote {
   if (selected.length === 0 || selected.some(({ number }) => number >= REGISTERS)) {
     throw reader.problem(`must select registers from 0 to ${REGISTERS - 1}`);
   }
-  return { nonce, selected, banks, digest };
+  return { nonce, selected, digest };
 }
 
 export interface VerifiedQuote {
@@ -60,8 +58,6 @@ export interface VerifiedQuote {
   readonly registers: ReadonlyMap<number, Uint8Array>;
   /** Whether the registers or the signature depend on SHA-1, which has collisions. */
   readonly usesSha1: boolean;
-  /** Whether revision 1 of the appraisal rules refuses this quote. */
-  readonly isNew: boolean;
 }
 
 /**
@@ -69,7 +65,7 @@ export interface VerifiedQuote {
  * @throws Refusal `malformed`; EvidenceError `evidence-forged` or `evidence-unsupported`
  */
 export function verifyQuote({ quote, signature, key, registers }: SignedQuote): VerifiedQuote {
-  const { nonce, selected, banks, digest } = parseQuote(quote);
+  const { nonce, selected, digest } = parseQuote(quote);
   const attestationKey = parsePublicArea(key, "attestation key", "evidence.key");
   const signed = parseTpmSignature(signature, "evidence.signature");
   if (!isSignedBy(attestationKey.key, signed, quote, signed.signature)) {
@@ -90,17 +86,12 @@ export function verifyQuote({ quote, signature, key, registers }: SignedQuote): 
   const values = selected.flatMap((one, at) =>
     one.bank === bank ? [[one.number, registers[at] as Uint8Array] as const] : [],
   );
-  const { hash, form } = signed;
-  const usual = { key: attestationKey.key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: BANK_BYTES[hash] };
-  const hasOtherSalt = form === "pss" && !verify(hash, quote, usual, signed.signature);
-  const isOnP521 = attestationKey.key.asymmetricKeyDetails?.namedCurve === "secp521r1";
-  const usesSha1 = bank === "sha1" || hash === "sha1";
+  const usesSha1 = bank === "sha1" || signed.hash === "sha1";
   return {
     nonce,
     attestationKey,
     bank,
     registers: new Map(values),
     usesSha1,
-    isNew: usesSha1 || banks > 1 || hasOtherSalt || isOnP521,
   };
 }

@@ -1,6 +1,6 @@
-/** Older versions created the TPM's attestation key without `noda`, so power cuts can lock it. */
+/** Supersedes an attestation key that was stored in the TPM without `noda`, and that power cuts can therefore lock. */
 import { parsePublicArea } from "../../evidence/tpm/structures.js";
-import { failedFor } from "../collectors/tpm-failures.js";
+import { failedFor } from "./tpm-failures.js";
 
 /** The persistent handle of the key that supersedes a lockable one. */
 const SUCCESSOR_HANDLE = "0x81010a7d";

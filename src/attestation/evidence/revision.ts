@@ -1,8 +1,8 @@
 /**
- * Revisions of the appraisal rules (docs/protocol/attestation.md, section 11). A later revision never changes an
- * earlier revision's verdict: it only supports more kinds of evidence and policies.
+ * Revisions of the appraisal rules (docs/protocol/attestation.md, section 11). Members judge all evidence by the newest
+ * one. The revision of a policy determines its encoding, and so the digest that the ledger and the records contain.
  */
-import { type BootRules, bootRulesValue } from "../boot/rules.js";
+import { type BootRules, bootRulesValue } from "./boot/rules.js";
 
 /**
  * The policy fields that determine the required revision. They are declared here because `policy.ts` imports this file.
@@ -15,11 +15,14 @@ interface Names {
 }
 type Policy = { readonly kinds: readonly Names[] };
 
-/** Swarmkeep up to 0.2.0 implements revision 1. */
 export type Revision = 1 | 2;
+/** The revision that this program implements. */
 export const REVISION: Revision = 2;
 
-/** Names of measurements and versions in revision 1, by the number of the kind. Software evidence has any names. */
+/**
+ * Names of measurements and versions in revision 1, by the number of the kind. Software evidence has any names. A change
+ * would make stored policies unreadable.
+ */
 const FIRST_NAMES: ReadonlyMap<number, RegExp> = new Map([
   [1, /^(?:attestationKey|endorsementAuthority|pcr\d+|secureBoot)$/],
   [2, /^(?:launch|hostData|idKey|guestPolicy|vmpl|bootloader|tee|snp|microcode|fmc|revocationLists)$/],
@@ -29,7 +32,7 @@ const FIRST_NAMES: ReadonlyMap<number, RegExp> = new Map([
   [7, /^(?:attestationKey|implementation|components|component\d+)$/],
 ]);
 
-/** Returns the parts of a kind's policy that members on revision 1 cannot parse, or would evaluate differently. */
+/** Returns the parts of a kind's policy that revision 1 does not have. */
 export function laterPartsOfKind({ kind, measurements, versions, rules = {} }: Names): string[] {
   return [
     ...[...measurements, ...versions]
@@ -39,13 +42,6 @@ export function laterPartsOfKind({ kind, measurements, versions, rules = {} }: N
   ];
 }
 
-export function laterParts({ kinds }: Policy): string[] {
-  return kinds.flatMap(laterPartsOfKind);
-}
-
 export function revisionOfPolicy(policy: Policy): Revision {
-  return laterParts(policy).length === 0 ? 1 : 2;
+  return policy.kinds.flatMap(laterPartsOfKind).length === 0 ? 1 : 2;
 }
-
-/** Returns whether members of every version apply this revision, so that none has to be asked. */
-export const isUniversal = (revision: Revision): boolean => revision === 1;
