@@ -33,7 +33,7 @@ export interface Delivery {
   readonly error: unknown;
 }
 
-export interface Message {
+interface Message {
   readonly method: "POST";
   readonly path: string;
   readonly body: Uint8Array;
@@ -106,15 +106,11 @@ export function whileTransient<T>(work: () => Promise<T>, signal?: AbortSignal):
   return retry(work, { attempts: RETRIES.attempts, delayAfter, signal });
 }
 
-/** Returns the members' errors, if `error` is that of a failed upload. */
-export function memberErrorsIn(error: unknown): unknown[] {
-  const { cause } = error as Error;
-  return cause instanceof AggregateError ? cause.errors : [];
-}
-
-/** Returns the codes of `memberErrorsIn`. */
+/** Returns the codes of the members' errors, if `error` is that of a failed upload. */
 export function refusalsIn(error: unknown): string[] {
-  return memberErrorsIn(error).flatMap((one) => (one instanceof SwarmkeepError ? [one.code] : []));
+  const { cause } = error as Error;
+  const errors: unknown[] = cause instanceof AggregateError ? cause.errors : [];
+  return errors.flatMap((one) => (one instanceof SwarmkeepError ? [one.code] : []));
 }
 
 function expectQuorum(given: readonly Delivery[], t: number, what: string): readonly Delivery[] {
@@ -132,7 +128,7 @@ function expectQuorum(given: readonly Delivery[], t: number, what: string): read
   );
 }
 
-export async function postTo(
+async function postTo(
   { contracts }: MeshLedger,
   account: string,
   message: Message,

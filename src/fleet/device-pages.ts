@@ -17,7 +17,6 @@ import {
   encodePageValues,
   pageOf,
 } from "../ca/core/names/device-page.js";
-import { deliverPagesToCandidates } from "./compat/candidate-deliveries.js";
 import { deliverPatiently } from "./deliveries.js";
 import type { RegistrarFolder } from "./registrar-folder.js";
 import { signByAccount } from "./registrar.js";
@@ -85,7 +84,6 @@ export async function givePages(
     }
     const body = encodeCbor(part);
     const given = await deliverPatiently(ledger, await committee(), kind.path, body, kind.what);
-    await deliverPagesToCandidates(ledger, given, kind, body);
     for (const { account, error } of given) if (error !== undefined) missed.add(account);
   }
   await storeUnsentPages(folder.path, fleetId, kind, []);

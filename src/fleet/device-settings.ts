@@ -7,14 +7,13 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type Validators, openValidators } from "../ca/client/swarm-signature.js";
 import { pageOf } from "../ca/core/names/device-page.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
-import { expectMembersAble } from "./compat/able-members.js";
 import { givePages } from "./device-pages.js";
 import { laterValues } from "./later-values.js";
 import type { RegistrarFolder } from "./registrar-folder.js";
 import { expectNothingUndone } from "./restored-plan.js";
 import { type IsRevoked, readRevoked } from "./revocation.js";
 import { hasSource, unsentPages } from "./serial-file.js";
-import { SETTINGS, type SettingName, TEMPLATED } from "./setting-kinds.js";
+import type { SettingName } from "./setting-kinds.js";
 import {
   type PlanInputs,
   type PlanProblem,
@@ -62,13 +61,11 @@ export type SettingsReport = {
 
 /**
  * Checks a new batch before it is appended, or choices before the caller acts on them. Changes nothing.
- * @throws SwarmkeepError `bad-serials`, `bad-common-name`, `bad-host-name`, `members-outdated`; Refusal `name-not-allowed`
+ * @throws SwarmkeepError `bad-serials`, `bad-common-name`, `bad-host-name`; Refusal `name-not-allowed`
  */
 export async function checkDeviceSettings(context: SettingsContext, request: SettingsRequest): Promise<void> {
   const { problems } = await plan(context, request);
   expectNoFatal(request.choices === undefined ? problems : ofChoices(problems, request));
-  const committee = new Committee(context);
-  await committee.expectAble(request).finally(() => committee.close());
 }
 
 /**
@@ -120,7 +117,6 @@ export async function updateDeviceSettings(
   const [failures, missed] = [[] as SettingProblem[], new Set<string>()];
   const committee = new Committee(context);
   try {
-    await committee.expectAble(request);
     for (const [name, one] of plans) {
       // Devices must not be able to enrol before the validators have their former names.
       const isChosen = request.choices?.[name] !== undefined || one.areFormerNames === true;
@@ -230,12 +226,6 @@ class Committee {
 
   async open(): Promise<Validators> {
     return this.#context.validators?.() ?? (this.#opened ??= openValidators(this.#context.ledger));
-  }
-
-  /** @throws SwarmkeepError `members-outdated` */
-  async expectAble({ choices = {} }: SettingsRequest): Promise<void> {
-    const needs = TEMPLATED.flatMap((name) => (choices[name] === undefined ? [] : (SETTINGS[name].needs ?? [])));
-    for (const need of new Set(needs)) await expectMembersAble(await this.open(), need);
   }
 
   async close(): Promise<void> {

@@ -24,7 +24,6 @@ import { retry } from "../base/runtime/retry.js";
 import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
 import { scopeContains } from "../base/statements/scope.js";
 import { type BatchFolder, decodeRecord } from "./batch-folder.js";
-import { areMembersAble } from "./compat/able-members.js";
 import { type Delivery, deliverPatiently, refusalsIn } from "./deliveries.js";
 import { sendFirstBootProof } from "./first-boot-proof.js";
 import { expectCsrPermitted, expectX509, policyOf } from "./fleet-policy.js";
@@ -182,7 +181,6 @@ export async function sendCodes(
   const { base, deviceClass, firstBoot } = batch.facts;
   const client = order.key === undefined ? firstBoot : undefined;
   if (client !== undefined) await sendFirstBootProof(ledger, validators, batch);
-  const isSigned = client === "agent" && (await areMembersAble(validators, "signed-uses"));
   const records = await batch.records();
   const now = Math.floor(Date.now() / 1000);
   // A new first-boot code cancels the device's earlier codes only while its signed message lasts. The message therefore
@@ -193,7 +191,7 @@ export async function sendCodes(
     const code = client === undefined ? makeCode() : firstBootCode(index, makeCode());
     if (client === "agent") {
       const { ticket, signer } = proofOfCode(ledger.mesh.meshId, code);
-      return { code, codeHash: hashOfCode(ticket), keyHash: firstBootKeyHash(validUntil, signer.key, isSigned) };
+      return { code, codeHash: hashOfCode(ticket), keyHash: firstBootKeyHash(validUntil, signer.key) };
     }
     const keyHash =
       client === "est"

@@ -1,5 +1,4 @@
 /** Proves to the validators that a batch makes its keys at first boot, for tightened fleets and for `mesh rekey`. */
-import { lacks } from "../base/compat/peer.js";
 import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { ifValid } from "../ca/client/roots/ledger-roots.js";
 import type { Validators } from "../ca/client/swarm-signature.js";
@@ -12,7 +11,7 @@ import {
 import { CA_PATH } from "../ca/core/paths.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { type BatchFolder, decodeRecord, manifestOf } from "./batch-folder.js";
-import { deliverPatiently, memberErrorsIn } from "./deliveries.js";
+import { deliverPatiently } from "./deliveries.js";
 
 /** Returns the encoded proof. It is cached in the batch, since it precedes every code and takes the whole manifest. */
 export async function firstBootProofOf(batch: BatchFolder): Promise<Uint8Array> {
@@ -27,16 +26,12 @@ export async function firstBootProofOf(batch: BatchFolder): Promise<Uint8Array> 
   return proof;
 }
 
-/** Members of earlier versions need no proof, and `tighten` sends it again. @throws SwarmkeepError `too-few-validators` */
+/** @throws SwarmkeepError `too-few-validators` */
 export async function sendFirstBootProof(
   ledger: MeshLedger,
   validators: Validators,
   batch: BatchFolder,
 ): Promise<void> {
   const body = await firstBootProofOf(batch);
-  try {
-    await deliverPatiently(ledger, validators, CA_PATH.firstBootBatches, body, "proof of a first-boot batch");
-  } catch (error) {
-    if (!memberErrorsIn(error).some((one) => lacks("tightening-routes", one))) throw error;
-  }
+  await deliverPatiently(ledger, validators, CA_PATH.firstBootBatches, body, "proof of a first-boot batch");
 }

@@ -19,7 +19,6 @@ import {
   fleetIssuerDigest,
 } from "../issuer/core/fleet-issuer.js";
 import { FLEET_ISSUER_PATH } from "../ca/core/paths.js";
-import { deliverToCandidates } from "./compat/candidate-deliveries.js";
 import { type Delivery, deliver } from "./deliveries.js";
 import { policyOf } from "./fleet-policy.js";
 
@@ -46,13 +45,13 @@ export async function fleetIssuerOf(
     {
       kind: "network",
       code: "too-few-validators",
-      advice: "Run the command again. Validators that run earlier versions have to be updated first.",
+      advice: "Run the command again.",
     },
   );
 }
 
 /**
- * Signs the fleet's choice with these changes, and sends it to the committee and to all other registered validators.
+ * Signs the fleet's choice with these changes, and sends it to the committee.
  * @throws SwarmkeepError `no-p256-issuer`, `too-few-validators`
  */
 export async function giveFleetIssuer(
@@ -80,7 +79,6 @@ export async function giveFleetIssuer(
   const choice = { ...fields, signature: await signAsAccount(wallet, digest) };
   const body = encodeFleetIssuer(choice);
   const given = await deliver(ledger, validators, FLEET_ISSUER_PATH.choices, body, "choice of issuer");
-  await deliverToCandidates(ledger, given, FLEET_ISSUER_PATH.choices, body);
   return { choice, validators: given };
 }
 

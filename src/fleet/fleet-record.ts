@@ -4,7 +4,6 @@
  */
 import { hexToBytes } from "@noble/hashes/utils.js";
 
-import { lacks } from "../base/compat/peer.js";
 import { toHex0x } from "../base/encoding/hex.js";
 import type { Account } from "../ledger/account.js";
 import { RemoteError } from "../base/net/error-body.js";
@@ -66,8 +65,6 @@ export interface FleetRecordOptions {
 
 export interface MissingMember {
   readonly account: string;
-  /** Whether the member runs an older version that keeps no record of certificates. */
-  readonly isOutdated: boolean;
   readonly problem: string;
 }
 
@@ -76,7 +73,7 @@ export interface RecordAnswer<Item> {
   readonly items: readonly Item[];
   /** The members that did not answer, at most f. If f are missing, one more that lies could hide a certificate. */
   readonly missing: readonly MissingMember[];
-  /** Time since which certificates have been recorded: 0 unless the mesh was founded without `certificate-record`. */
+  /** Time since which certificates have been recorded: 0 unless the mesh was founded before 0.3.0. */
   readonly begins: number;
 }
 
@@ -123,14 +120,11 @@ export interface FollowOptions {
 interface Read extends Round, DeviceRange {
   readonly n: number;
   readonly f: number;
-  /** Number of reports that confirm a certificate: t, minus the members whose version keeps no record. */
+  /** Number of reports that confirm a certificate: t. */
   readonly needed: number;
 }
 
-/**
- * Methods throw SwarmkeepError `not-registrar`, `not-of-fleet`, `members-outdated`, `record-unavailable`,
- * `no-committee`.
- */
+/** Methods throw SwarmkeepError `not-registrar`, `not-of-fleet`, `record-unavailable`, `no-committee`. */
 export class FleetRecord {
   readonly #options: FleetRecordOptions;
   readonly #clock: Clock;
@@ -292,7 +286,7 @@ export class FleetRecord {
     const isEnough = round.reports.length >= n - f;
     if (!isEnough || errors.some((error) => codeOf(error) === "not-in-office")) reopen();
     if (!isEnough) throw tooFew(round, n, f);
-    return { ...round, from: query.from, to: round.end, n, f, needed: t - errors.filter(isOutdated).length };
+    return { ...round, from: query.from, to: round.end, n, f, needed: t };
   }
 
   #source(validators: Validators, member: CommitteeMember, query: RecordQuery): RecordSource {
@@ -357,13 +351,11 @@ function mayHideNewer({ reports }: Read, items: readonly IssuedCertificate[]): b
 }
 
 const codeOf = (error: unknown): string | undefined => (error instanceof RemoteError ? error.code : undefined);
-const isOutdated = (error: unknown): boolean => lacks("certificate-record", error);
 
 function missingIn({ missing }: Round): MissingMember[] {
   return [...missing].map(([account, error]) => {
     const problem = error instanceof Error ? error.message : "it did not answer in time";
-    if (!isOutdated(error)) return { account, isOutdated: false, problem };
-    return { account, isOutdated: true, problem: "it runs an earlier version, which has no record of certificates" };
+    return { account, problem };
   });
 }
 
@@ -380,13 +372,6 @@ async function whole<Item>(parts: AsyncIterable<RecordPart<Item>>): Promise<Reco
 
 function tooFew(round: Round, n: number, f: number): SwarmkeepError {
   const [errors, missing] = [[...round.missing.values()], missingIn(round)];
-  const outdated = missing.filter((member) => member.isOutdated).map(({ account }) => account);
-  if (outdated.length > f) {
-    return new SwarmkeepError(
-      `${outdated.length} of ${n} validators run an earlier version, which has no record of certificates: ${outdated.join(", ")}`,
-      { kind: "refused", code: "members-outdated", advice: "Ask the operators of these validators to update them." },
-    );
-  }
   const agreedCodes = agreedByMoreThan(f, errors.map(codeOf));
   const refusal = errors.find(
     (error): error is RemoteError =>

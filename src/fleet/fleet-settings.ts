@@ -1,5 +1,4 @@
 /** Reads and replaces the signed record of a fleet's settings (docs/protocol/profiles.md, section 2). */
-import { ifSupported } from "../base/compat/peer.js";
 import { equalBytes } from "../base/crypto/bytes.js";
 import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
 import { blstBls } from "../base/runtime/blst.js";
@@ -26,7 +25,6 @@ import { readMeshState } from "../committee/client/mesh-state.js";
 import { decodePartialAnswer } from "../committee/core/api.js";
 import { type Account, signAsAccount, signerOf } from "../ledger/account.js";
 import type { Batch, Fleet } from "../ledger/projection.js";
-import { expectMembersAble } from "./compat/able-members.js";
 import { deliverPatiently, whileTransient } from "./deliveries.js";
 
 const ANSWER_MILLISECONDS = 5_000;
@@ -58,8 +56,8 @@ export async function readFleetSettings(
   const request = { method: "GET", path: `${CA_PATH.fleetSettings}/${fleet.fleetId}`, signal } as const;
   const answers = await Promise.all(
     members.map((member) =>
-      askPatiently(async () => ifSupported("settings-routes", validators.client(member).request(request)), signal)
-        .then((answer) => (answer === undefined ? null : decodeSettingsAnswer(answer.body)))
+      askPatiently(async () => validators.client(member).request(request), signal)
+        .then((answer) => decodeSettingsAnswer(answer.body))
         .then(async (record) =>
           record === null || (await isSigned(ledger, validators, fleet, record)) ? record : undefined,
         )
@@ -112,11 +110,6 @@ async function isSigned(
   const keys =
     generation === trust.generation ? trust.keys : groupKeysOf((await readMeshState(ledger)).projection, generation);
   return keys !== undefined && blstBls.verify(keys.bls, settingsDigest(ledger.separator("fleets"), record), signature);
-}
-
-/** Checks that t members know the record. @throws SwarmkeepError `members-outdated` */
-export function expectCanSignSettings(validators: Validators): Promise<void> {
-  return expectMembersAble(validators, "fleet-settings");
 }
 
 /**

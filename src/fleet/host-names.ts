@@ -17,7 +17,6 @@ import {
 import { type HostNames, REFUSED } from "../ca/core/names/host-names.js";
 import { statementDigest } from "../base/statements/eip712.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
-import { deliverToCandidates } from "./compat/candidate-deliveries.js";
 import { type Delivery, deliver } from "./deliveries.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { signByAccount } from "./registrar.js";
@@ -30,7 +29,7 @@ export interface GivenHostNames {
 }
 
 /**
- * Signs a rule and sends it to the committee and to all other registered validators, which may take office later.
+ * Signs a rule and sends it to the committee.
  * @param after the previous rule's timestamp. The new rule gets a later one, even within the same second
  * @throws SwarmkeepError `not-registrar`, `too-few-validators`
  */
@@ -48,7 +47,6 @@ export async function giveHostNames(
   const rule = { ...hostNames, fleetId, issued, signature };
   const body = encodeHostNameRule(rule);
   const given = await deliver(ledger, validators, CA_PATH.hostNames, body, "rule on host names");
-  await deliverToCandidates(ledger, given, CA_PATH.hostNames, body);
   return { rule, validators: given };
 }
 

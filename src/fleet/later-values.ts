@@ -2,7 +2,6 @@
  * Finds the values that a registrar has sent after the backup from which its folder was restored. A page is signed as
  * a whole, so a change of one device would otherwise bring back the earlier names and groups of 127 others.
  */
-import { lacks } from "../base/compat/peer.js";
 import { restoredAt } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { CLOCK_SKEW_SECONDS } from "../base/statements/cose.js";
@@ -99,13 +98,9 @@ async function readPages(
     await gather({ members, needed: quorum.t, spare: members.length, ask });
   } catch (error) {
     if (!(error instanceof GatherError)) throw error;
-    // A mesh that is not yet upgraded has to accept changes, so members without the route now count too.
-    const failed = error.failures.filter((one) => !lacks("stored-pages", one.error));
-    const answered = error.good + error.failures.length - failed.length;
-    if (answered >= quorum.t) return found;
-    const reasons = new Set(failed.map((one) => (one.error as Error).message));
+    const reasons = new Set(error.failures.map((one) => (one.error as Error).message));
     throw new SwarmkeepError(
-      `${answered} of the ${quorum.t} required validators showed their ${kind.what}, which a restored folder has to compare with its own: ${[...reasons].join("; ")}`,
+      `${error.good} of the ${quorum.t} required validators showed their ${kind.what}, which a restored folder has to compare with its own: ${[...reasons].join("; ")}`,
       { kind: "network", code: "too-few-validators", advice: "Run the command again." },
     );
   }

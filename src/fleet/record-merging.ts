@@ -30,7 +30,7 @@ import {
 } from "../ca/record/notes.js";
 import { confirmedSecondHolders, isSecondHolder } from "../ca/record/second-holder.js";
 import { agreedByMoreThan } from "../base/statements/quorum.js";
-import { bareSerialCounts, bySerialAlone } from "./compat/bare-serials.js";
+import { bareSerialCounts, bySerialAlone } from "./bare-serials.js";
 
 export interface IssuedCertificate {
   /** The device's index. An ACME server certificate is attributed to the device of its credential. */
@@ -44,7 +44,7 @@ export interface IssuedCertificate {
   /** Undefined if `way` is `unknown`. */
   readonly expires: number | undefined;
   /**
-   * The enrolment protocol; `unknown` if members without `certificate-record` signed the certificate. A single member's
+   * The enrolment protocol; `unknown` if members before 0.3.0 signed the certificate. A single member's
    * report suffices to show `coap` instead of `est`.
    */
   readonly way: Exclude<Way, "twin">;
@@ -126,7 +126,7 @@ export function certificatesIn(reports: readonly Report[], f: number, needed: nu
         ...(!isSigned && { isUnconfirmed: true }),
       };
     });
-  // A committee that is upgraded one member at a time has details at some signers, and only the serial at others.
+  // A record from the time of the upgrade to 0.3.0 has details at some signers, and only the serial at others.
   const detailed = new Set(certificates.flatMap(({ way, serial }) => (way === "unknown" ? [] : serial)));
   const all = [
     ...certificates.filter(({ way }) => way !== "unknown"),

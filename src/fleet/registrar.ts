@@ -178,8 +178,8 @@ export interface Upload {
 }
 
 /**
- * Sends a batch's channel keys to the members that miss them, and to all members without `key-counts`. The batch must
- * have been marked with `release`, which allows this account to send them.
+ * Sends a batch's channel keys to the members that miss them. The batch must have been marked with `release`, which
+ * allows this account to send them.
  */
 export async function uploadChannelKeys(
   ledger: MeshLedger,
@@ -201,7 +201,6 @@ export async function uploadChannelKeys(
     batches: [{ batch, fleetId, positions: await keyedPositions(batch) }],
     members: await keyMembers(ledger, validators),
     f: validators.quorum.f,
-    suppliesOutdated: true,
   });
   return holdings.map(({ member, held = 0, isReleased, error }) => ({
     account: member.account,

@@ -1,5 +1,4 @@
 /** The settings that a registrar derives from the inventory for each device, and checks as validators will. */
-import type { ReportedCapability } from "../base/compat/capabilities.js";
 import { addressBytes, addressText } from "../base/encoding/ip-address.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { quotedText } from "../base/statements/text.js";
@@ -23,8 +22,6 @@ export type SettingName = "serialNumbers" | "profileCells" | (typeof TEMPLATED)[
 
 export interface Setting {
   readonly kind: PageKind;
-  /** What t members have to support before the setting is chosen, if their refusal would come too late. */
-  readonly needs?: ReportedCapability;
   /** Whether every device must have a value. Otherwise an empty cell removes the device's value. */
   readonly isRequired: boolean;
   /** Returns the error for a problem with this setting. */
@@ -68,7 +65,7 @@ export function badCells(problem: string): SwarmkeepError {
 export const cellsPattern = (columns: readonly string[]): string | undefined => columns.join("\t") || undefined;
 export const columnsIn = (pattern: string | undefined): string[] => pattern?.split("\t") ?? [];
 
-const HOSTS = { needs: "listed-names", isRequired: false, bad: badHosts, until: ownNameUntil } as const;
+const HOSTS = { isRequired: false, bad: badHosts, until: ownNameUntil } as const;
 
 export const SETTINGS: Readonly<Record<SettingName, Setting>> = {
   serialNumbers: {

@@ -9,7 +9,7 @@ import { ownNameUntil, patternName, patternValue } from "../ca/core/names/device
 import type { RightsBesideHosts } from "../ca/core/names/name-grants.js";
 import { applyProfile } from "../ca/core/profiles/device-profile.js";
 import { type CertificateProfile, columnsOf } from "../ca/core/profiles/profile.js";
-import { withLabelColumns } from "./compat/label-headings.js";
+import { withLabelColumns } from "./inventory/label-headings.js";
 import { filled, hasColumn, headingsIn } from "./device-columns.js";
 import { type Inventory, type InventoryDevice, openInventory } from "./inventory/inventory.js";
 import { FORMER_NAME } from "./inventory/labels.js";

@@ -1,5 +1,4 @@
 /** Tightens a fleet, and asks the members whether it is tightened (docs/protocol/est.md, "Tightened fleets"). */
-import { ifSupported } from "../base/compat/peer.js";
 import { fromHex0x, toHex0x } from "../base/encoding/hex.js";
 import { inParallel } from "../base/runtime/in-parallel.js";
 import { type Validators, askPatiently, gatherSwarmSignature, openValidators } from "../ca/client/swarm-signature.js";
@@ -14,7 +13,6 @@ import type { MeshLedger } from "../committee/client/ledger.js";
 import { decodePartialAnswer } from "../committee/core/api.js";
 import { type Account, signAsAccount } from "../ledger/account.js";
 import type { Batch, Fleet } from "../ledger/projection.js";
-import { expectMembersAble } from "./compat/able-members.js";
 import { type Delivery, deliverPatiently, whileTransient } from "./deliveries.js";
 import { permitsCsr } from "./fleet-policy.js";
 import type { FleetPolicy } from "./registrar.js";
@@ -29,14 +27,6 @@ export interface TighteningState {
   readonly missed: readonly string[];
 }
 
-/**
- * Checks that t members know tightened fleets. Every quorum then has an honest one among them.
- * @throws SwarmkeepError `members-outdated`
- */
-export function expectCanTighten(validators: Validators): Promise<void> {
-  return expectMembersAble(validators, "tightened-fleets");
-}
-
 /** Asks all members. A fleet counts as tightened if t have its record, and as not tightened if more than n - t lack it. */
 export async function tighteningOf(validators: Validators, fleetId: number): Promise<TighteningState> {
   const { members, quorum } = validators;
@@ -44,8 +34,8 @@ export async function tighteningOf(validators: Validators, fleetId: number): Pro
   const request = { method: "GET", path: `${CA_PATH.tightenedFleets}/${fleetId}`, signal } as const;
   const answers = await Promise.all(
     members.map((member) =>
-      askPatiently(async () => ifSupported("tightening-routes", validators.client(member).request(request)), signal)
-        .then((answer) => answer !== undefined && decodeIsTightened(answer.body))
+      askPatiently(async () => validators.client(member).request(request), signal)
+        .then((answer) => decodeIsTightened(answer.body))
         .catch(() => undefined),
     ),
   );

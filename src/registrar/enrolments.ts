@@ -8,7 +8,7 @@ import type { RegistrarSession } from "./session.js";
 
 /**
  * Returns the certificates of a device that validators retain, also those that are not confirmed, since a thief's
- * signers may hide one. The result is undefined if the committee's version keeps no record.
+ * signers may hide one.
  * @throws SwarmkeepError `record-unavailable`, `not-registrar`, `no-committee`
  */
 export async function recordedCertificates(
@@ -16,7 +16,7 @@ export async function recordedCertificates(
   { ledger }: Pick<Connection, "ledger">,
   fleetId: number,
   index: number,
-): Promise<readonly IssuedCertificate[] | undefined> {
+): Promise<readonly IssuedCertificate[]> {
   const record = new FleetRecord({ ledger, wallet, fleetId });
   try {
     return (await record.certificatesOf(index)).items;
@@ -24,7 +24,6 @@ export async function recordedCertificates(
     if (!(error instanceof SwarmkeepError)) throw error;
     // The device's batch is not final yet.
     if (error.code === "not-of-fleet") return [];
-    if (error.code === "members-outdated") return undefined;
     throw error;
   } finally {
     record.close();

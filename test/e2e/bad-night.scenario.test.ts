@@ -268,9 +268,7 @@ function scenario(): void {
     await storeApprovals(others, proposal);
     const { code, stdout, stderr } = await moving.ended;
     expect(code, stderr).to.equal(0);
-    expect(stdout + stderr)
-      .to.include("update agents before 0.6.0")
-      .and.to.include("can expire 8h into an outage");
+    expect(stdout + stderr).to.include("can expire 8h into an outage");
     await mesh.validator(1).restart();
     expect(await revokeEverywhere()).to.deep.equal([BUDGET + 1_801]);
     // The fleet is from before the move, so its certificates cover only 8 hours.

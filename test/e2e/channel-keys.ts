@@ -7,10 +7,6 @@ import { expect } from "chai";
 import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { channelKeysPath, openBatchFolder } from "../../src/fleet/batch-folder.js";
-import { keyMembers } from "../../src/fleet/channel-keys/members.js";
-import { channelKeys } from "../../src/fleet/factory.js";
-import { openSharedRegistrar } from "../../src/fleet/registrar-folder.js";
-import { withValidators } from "../../src/commands/shared/sessions.js";
 import { swarmkeep } from "../cli/command-line.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { codeOf } from "../errors.js";
@@ -44,20 +40,6 @@ export async function batchBeforeRotation(mesh: ScenarioMesh): Promise<() => Pro
   for (const { place } of mesh.validators)
     if (!first.includes(place.account)) await rm(batch.file(...channelKeysPath(place.account)));
 
-  /** The check of members before Swarmkeep 0.4.0: the right key, a wrong one, and an unknown device. */
-  const tryHandshakes = (): Promise<boolean[]> =>
-    withValidators(mesh.ledger, async (validators) => {
-      const { account, accepts } = (await keyMembers(mesh.ledger, validators))[0]!;
-      const registrar = await openSharedRegistrar(folder, PASSPHRASE);
-      const key = (await channelKeys(batch, registrar.sealer, account).finally(() => registrar.close())).get(0)!;
-      const [{ base }, { signal }] = [batch.facts, new AbortController()];
-      return Promise.all([
-        accepts(base, key, signal),
-        accepts(base, new Uint8Array(32), signal),
-        accepts(base + 1, key, signal),
-      ]);
-    });
-
   return async () => {
     await rotateUntil(
       mesh,
@@ -76,7 +58,6 @@ export async function batchBeforeRotation(mesh: ScenarioMesh): Promise<() => Pro
     try {
       await untilSaid(/ok +channel-keys/, "doctor");
       await eventually("the device enrols", () => agent.enrol());
-      expect(await tryHandshakes()).to.deep.equal([true, false, false]);
       await said("fleet", "keys", "lamps", "--withhold");
       expect(await said("doctor")).not.to.contain("channel-keys");
     } finally {

@@ -5,19 +5,16 @@
 import { X509Certificate } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { mock } from "node:test";
 
 import { expect } from "chai";
 import { Wallet, toQuantity } from "ethers";
 
 import * as operations from "../../src/api/registrar.js";
 import { writeAccountKeystore } from "../../src/base/runtime/account-keystore.js";
-import { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { openBatchFolder } from "../../src/fleet/batch-folder.js";
-import { FleetRecord } from "../../src/fleet/fleet-record.js";
 import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
 import { revokedAlready } from "../../src/fleet/revocation.js";
 import { codeOf, errorOf } from "../errors.js";
@@ -181,15 +178,6 @@ describe("the life cycle of devices", () => {
       );
       const second = await replace(session, { device: "valve", key: new EstClient(mesh).publicKey });
       expect(second).to.include({ predecessor: first.successor, isRepeated: false });
-    });
-
-    it("a name means the successor if the validators keep no record of its enrolment", async () => {
-      const { index } = (await show(session, { device: "valve" })).device;
-      const record = mock.method(FleetRecord.prototype, "certificatesOf", async () => {
-        throw new SwarmkeepError("no record", { kind: "refused", code: "members-outdated", advice: "Update." });
-      });
-      const replaced = replace(session, { device: "valve", key: new EstClient(mesh).publicKey });
-      expect(await replaced.finally(() => record.mock.restore())).to.include({ predecessor: index, isRepeated: false });
     });
   });
 

@@ -4,8 +4,6 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { Wallet, getBytes, toBeHex } from "ethers";
 
-import { NO_ROUTE } from "../../src/base/compat/capabilities.js";
-import { encodeOwnCapabilities } from "../../src/base/compat/peer.js";
 import { encodeCbor } from "../../src/base/encoding/cbor.js";
 import { pause } from "../../src/base/runtime/clock.js";
 import { markAsRestored } from "../../src/base/runtime/data-folder.js";
@@ -73,7 +71,7 @@ function inventoryOf(rows: readonly string[], headings = ["Host", "IP"], labels?
 class Site {
   readonly revoked = new Set<number>();
   readonly uploads: (DevicePage & { readonly kind: PageKind })[] = [];
-  member: "current" | "outdated" | "failing" = "current";
+  member: "current" | "failing" = "current";
   /** Returns a member's answer to a question for pages. */
   show = (_seat: number, pages: DevicePage[]): Uint8Array[] | Promise<Uint8Array[]> => pages.map(encodeDevicePage);
   path: string;
@@ -86,8 +84,7 @@ class Site {
   get #context(): SettingsContext {
     const requestTo =
       (seat: number) =>
-      async ({ path, body }: { path: string; body?: Uint8Array }) => {
-        if (body === undefined) return { body: this.member === "outdated" ? encodeCbor([]) : encodeOwnCapabilities() };
+      async ({ path, body }: { path: string; body: Uint8Array }) => {
         if (this.member === "failing") throw refused("overloaded", "it is busy", "Wait.");
         if (path === CA_PATH.storedPages)
           return { body: encodeCbor(await this.show(seat, this.#stored(decodePagesQuery(body)))) };
@@ -96,7 +93,7 @@ class Site {
           this.uploads.push(...decodeDevicePages(body).map((page) => ({ ...decodeDevicePage(page, kind), kind })));
         return {};
       };
-    const contracts = { groupKeys: { committee: async () => ACCOUNTS }, registry: { candidates: async () => [] } };
+    const contracts = { groupKeys: { committee: async () => ACCOUNTS } };
     return {
       ledger: { contracts, separator: () => new Uint8Array(32) },
       registrar: { folder: { path: this.path }, wallet: WALLET },
@@ -460,14 +457,6 @@ describe("the settings of a fleet's devices", () => {
     expect(new Set(times).size).to.equal(3);
   });
 
-  it("stores no choice of a column while the committee is too old for it", async () => {
-    const site = await siteWith();
-    site.member = "outdated";
-    expect(await codeOf(site.update({ addresses: "{IP}" }))).to.equal("members-outdated");
-    await site.append(["C3,fan,,10.0.0.3"]);
-    expect(site.uploads).to.deep.equal([]);
-  });
-
   it("warns once of all empty cells for addresses", async () => {
     const site = await siteWith({ addresses: "{IP}" });
     const warnings = settingWarnings(await site.append(Array.from({ length: 7 }, (_, i) => `E${i}`)));
@@ -564,13 +553,13 @@ describe("the settings in a restored folder", () => {
     const site = await outdatedSite();
     const older = site.uploads.find(({ kind }) => kind === COMMON_NAMES)!;
     site.show = (seat, pages) => {
-      if (seat === 1) throw refused(NO_ROUTE, "it has no such route", "Upgrade it.");
+      if (seat === 1) throw refused("not-found", "it has no such route", "Upgrade it.");
       return seat === 4 ? pause(50).then(() => pages.map(encodeDevicePage)) : [encodeDevicePage(older)];
     };
     expect(await codeOf(site.edit([A, moved]))).to.equal("folder-outdated");
   });
 
-  it("sends nothing unless t members answer, where one of an earlier version counts", async () => {
+  it("sends nothing unless t members answer, even if the others pose as a version without the route", async () => {
     const site = await outdatedSite();
     const failing = (error: Error) => (seat: number, pages: DevicePage[]) => {
       if (seat > 2) throw error;
@@ -579,7 +568,10 @@ describe("the settings in a restored folder", () => {
     site.show = failing(new Error("it is away"));
     expect((await site.edit([renamed, moved])).problems[0]?.message).to.match(/^2 of the 3 required .* it is away$/);
     expect(site.values(COMMON_NAMES)).to.equal("0=fan 1=valve");
-    site.show = failing(refused(NO_ROUTE, "it has no such route", "Upgrade it."));
+    site.show = failing(refused("not-found", "it has no such route", "Upgrade it."));
+    expect((await site.update()).problems[0]?.code).to.equal("too-few-validators");
+    expect(site.values(COMMON_NAMES)).to.equal("0=fan 1=valve");
+    site.show = (_seat, pages) => pages.map(encodeDevicePage);
     await site.update();
     expect(site.values(COMMON_NAMES)).to.equal("0=fan 1=tap");
   });

@@ -78,11 +78,17 @@ describe("a registrar that reads and signs a fleet's settings", () => {
   it("reports a profile as signed and in force only once t members store it", async () => {
     answers = { 3: fails(away()), 4: fails(away()) };
     expect([await codeOf(sign()), await codeOf(read())]).to.deep.equal(["too-few-validators", "too-few-validators"]);
-    const ofEarlierVersion = fails(refused("not-found", "there is no such route", "Check the path."));
-    answers = { 4: ofEarlierVersion };
+    answers = { 4: fails(away()) };
     expect(await read()).to.deep.equal(["client", false, [3, 4]]);
     expect((await sign()).map(Number)).to.deep.equal([4]);
     expect(await read()).to.deep.equal(["client", true, [4]]);
+  });
+
+  it("counts no answer of a member that poses as a version without profiles", async () => {
+    await sign();
+    const posing = fails(refused("not-found", "there is no such route", "Check the path."));
+    answers = { 3: posing, 4: posing };
+    expect(await codeOf(read())).to.equal("too-few-validators");
   });
 
   it("undoes a change of the profile within the same second", async () => {

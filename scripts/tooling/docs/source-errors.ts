@@ -55,7 +55,6 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   "not-published": "too few members have stored the document",
   "port-in-use": "the port is in use",
   "tpm-failed": "a command of the TPM tools has failed",
-  "validators-outdated": "some validators do not support the change, or cannot be reached",
   "wrong-signer": "the file is signed by another device than the expected one",
   "bad-change": "the change of a consortium's chain names an unknown node or fork, or is not possible",
   "bad-copy": "`--copy-of` does not fit the invitation or the data folder",

@@ -1,7 +1,6 @@
 /** `swarmkeep fleet profile`: shows or changes the usages and further names in a fleet's certificates. */
 import type { Command } from "commander";
 
-import { firstVersionWith } from "../../base/compat/peer.js";
 import { when } from "../../base/statements/time.js";
 import { labelOf } from "../../fleet/profiles/standing.js";
 import { setProfile, showProfile } from "../../registrar/operations/profile.js";
@@ -59,10 +58,7 @@ function print(
     `profile      ${labelOf(result.profile)}${remark}`,
     ...describeFields(result.profile),
     ...describeReview(withSample ? result : { ...result, sample: null }),
-    ...result.missed.map(
-      (account) =>
-        `not there    ${account} will fetch the profile once it runs Swarmkeep ${firstVersionWith("fleet-settings")} or later and is reachable`,
-    ),
+    ...result.missed.map((account) => `not there    ${account} will fetch the profile once it is reachable`),
     ...outcome,
   ];
   // A profile is plain JSON, but its interface has no index signature.

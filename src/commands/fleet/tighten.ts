@@ -1,7 +1,6 @@
 /** `swarmkeep fleet tighten`: turns the stricter rules on for existing fleets. */
 import type { Command } from "commander";
 
-import { firstVersionWith } from "../../base/compat/peer.js";
 import { tighteningsOf, untightenedRisk } from "../../fleet/tightening.js";
 import { policyOf } from "../../fleet/fleet-policy.js";
 import { tighten } from "../../registrar/operations/tighten.js";
@@ -12,12 +11,7 @@ import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 import { withSession } from "../shared/sessions.js";
 import { warn } from "./named-devices.js";
 
-const VERSION = firstVersionWith("tightened-fleets");
-const SHUT_OUT = [
-  `agents before Swarmkeep ${VERSION} can no longer enrol with a first-boot code; enrolled ones go on renewing`,
-  "an EST client on a device that runs the agent can no longer get another key by a TLS handshake alone",
-  `codes for further batches with --first-boot est need a registrar of Swarmkeep ${VERSION} or later`,
-];
+const SHUT_OUT = "an EST client on a device that runs the agent can no longer get another key by a TLS handshake alone";
 
 export function registerTighten(group: Command): void {
   group
@@ -31,7 +25,7 @@ export function registerTighten(group: Command): void {
 async function tightenAndPrint(context: CommandContext, options: Consent & { readonly fleet: string }): Promise<void> {
   const fleet = await fleetNumber(context, options.fleet);
   const confirm = (): Promise<void> => {
-    for (const line of SHUT_OUT) warn(context, line);
+    warn(context, SHUT_OUT);
     return confirmPermanent(context, options, () => [`Fleet ${fleet} stays tightened, also after a transfer.`]);
   };
   const result = await withSession(context, (session) => tighten(session, { fleet, confirm }));
@@ -39,10 +33,7 @@ async function tightenAndPrint(context: CommandContext, options: Consent & { rea
     result.already
       ? `unchanged    fleet ${fleet} is already tightened`
       : `tightened    fleet ${fleet}: no TLS handshake replaces an agent's key, and first-boot codes work only in first-boot batches`,
-    ...result.missed.map(
-      (account) =>
-        `not there    ${account} will fetch the record once it runs Swarmkeep ${VERSION} or later and is reachable`,
-    ),
+    ...result.missed.map((account) => `not there    ${account} will fetch the record once it is reachable`),
   ];
   context.print(result, lines.join("\n"));
 }

@@ -22,7 +22,6 @@ import { foundMesh } from "../../operator/mesh/founding.js";
 import { expectMembers, parseMember, parseRegistrar } from "../../operator/mesh/genesis.js";
 import { describeCertification, keyHolders } from "../../operator/mesh/key-holders.js";
 import { costOfDay, gasPriceOf } from "../../committee/client/running-costs.js";
-import { areValidatorsUpdated } from "../../operator/compat/validator-versions.js";
 import { END_OVERLAP } from "./overlap-option.js";
 
 const WAIT = { minimum: 1, maximum: 30 * 86_400 } as const;
@@ -260,7 +259,6 @@ export function certify(
           crlUrl,
           again,
           endOverlap,
-          areMembersUpdated: () => areValidatorsUpdated(ledger),
           async confirm(hosts) {
             const holders = await keyHolders(ledger, members);
             if (isFounding) expectFounders(holders, members);

@@ -13,7 +13,6 @@ import { type OutageOption, budgetOf, outageOption } from "./outage-option.js";
 import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
 interface MigrateOptions extends OutageOption, Consent {
-  readonly force?: boolean;
   readonly parameters?: string;
   readonly abandon?: boolean;
   readonly out: string;
@@ -34,7 +33,6 @@ export function registerMigrate(group: Command): void {
       "new parameters of the mesh, instead of --survive-outage; by default the current ones",
     )
     .addOption(outageOption())
-    .option("--force", "lengthen the outage budget although some validators cannot be asked for their version")
     .option("--abandon", "give up the move: have the committee withdraw the naming of its successor")
     .option("--out <file>", "file for the proposal that validators' operators approve", "successor.json")
     .option("--wait <time>", "how long to wait for other parties before the command exits; it can be repeated", "1h")
@@ -44,7 +42,7 @@ export function registerMigrate(group: Command): void {
 }
 
 async function migrate(context: CommandContext, options: MigrateOptions): Promise<void> {
-  const { parameters: path, out, wait, force } = options;
+  const { parameters: path, out, wait } = options;
   const budgetSeconds = budgetOf(options);
   const parameters =
     path === undefined ? undefined : { values: parseParameters(text(await readInput(path, 65_536)), path), path };
@@ -65,7 +63,7 @@ async function migrate(context: CommandContext, options: MigrateOptions): Promis
     await confirmPermanent(context, options, () => [
       "about to move the mesh to new contracts, once the validators' operators have approved that: it cannot return to the current ones",
     ]);
-    const moved = await migrateMesh(operator, { ...common, parameters, budgetSeconds, force, confirmations });
+    const moved = await migrateMesh(operator, { ...common, parameters, budgetSeconds, confirmations });
     context.print({ ...moved }, describe(moved));
   });
 }

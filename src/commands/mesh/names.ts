@@ -1,7 +1,6 @@
 /** `swarmkeep mesh names ...` and `mesh update-profile`: the names that the issuers may certify, and their encoding. */
 import type { Command } from "commander";
 
-import { firstVersionWith } from "../../base/compat/peer.js";
 import { checkedNameSpace } from "../../base/encoding/x509/name-spaces.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action } from "../../terminal/command.js";
@@ -20,28 +19,22 @@ type NameOptions = NameChange & Consent;
 export function registerNames(mesh: Command): void {
   mesh
     .command("update-profile")
-    .description(
-      `certify both issuers again in the current X.509 profile, for a mesh founded before Swarmkeep ${firstVersionWith("second-list-format")}`,
-    )
-    .option("--force", "ignore validators that do not answer, and those without a seat")
+    .description("certify both issuers again in the current X.509 profile, for a mesh founded before Swarmkeep 0.4.0")
     .option(...END_OVERLAP)
     .option(...YES)
     .action(
-      action((context, { force, endOverlap, yes }: NameOptions) =>
-        change(context, { updatesProfile: true, force, endOverlap, yes }),
-      ),
+      action((context, { endOverlap, yes }: NameOptions) => change(context, { updatesProfile: true, endOverlap, yes })),
     );
   const group = mesh.command("names").description("DNS domains and IP ranges that the mesh may certify for registrars");
   group
     .command("permit")
     .description("add names to the certificates of both issuers; `mesh grant --domain` then gives them to registrars")
     .argument("<name...>", NAMES)
-    .option("--force", "permit an IP range even if some validators are unreachable and may not support ranges")
     .option(...END_OVERLAP)
     .option(...YES)
     .action(
-      action((context, { force, endOverlap, yes }: NameOptions, ...names) =>
-        change(context, { permit: names.flat().map(checkedNameSpace), force, endOverlap, yes }),
+      action((context, { endOverlap, yes }: NameOptions, ...names) =>
+        change(context, { permit: names.flat().map(checkedNameSpace), endOverlap, yes }),
       ),
     );
   group
@@ -59,12 +52,11 @@ export function registerNames(mesh: Command): void {
     .command("share")
     .description("set DNS names that all validators' certificates share, for example for a load balancer")
     .argument("[name...]", "such as ca.example.com; they replace earlier ones")
-    .option("--force", "set the names even if some validators are unreachable and may not support shared names")
     .option(...END_OVERLAP)
     .option(...YES)
     .action(
-      action((context, { force, endOverlap, yes }: NameOptions, ...names) =>
-        change(context, { shared: names.flat().map(checkedNameSpace), force, endOverlap, yes }),
+      action((context, { endOverlap, yes }: NameOptions, ...names) =>
+        change(context, { shared: names.flat().map(checkedNameSpace), endOverlap, yes }),
       ),
     );
   group

@@ -15,7 +15,6 @@ import { parseDuration } from "../../base/runtime/option-values.js";
 import { writeOutput } from "../../base/runtime/output.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
-import { EARLIER_AGENTS } from "../../operator/compat/warnings.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { type CustodyOptions, custodyLocations } from "../shared/custody.js";
 import {
@@ -376,12 +375,7 @@ function replace(context: CommandContext, options: RootOptions): Promise<void> {
         "If they are yours, as after restoring an older backup, run `swarmkeep mesh root adopt` and propose again.",
       );
     }
-    const notes = [
-      ...choice,
-      ...ended,
-      ...EARLIER_AGENTS,
-      `Back up ${work.operator.folder.path} before you submit this.`,
-    ];
+    const notes = [...choice, ...ended, `Back up ${work.operator.folder.path} before you submit this.`];
     if (options.spare === undefined && work.operator.root.keptIn === "elsewhere") {
       notes.push(
         "The old key is not in this folder, and has to sign. If it is lost, propose its spare key with --spare.",
@@ -396,7 +390,7 @@ async function submit(context: CommandContext, work: RootWork, path: string, con
   const proposal = ROOT_REPLACEMENT.parse(text(await readInput(path, 65_536)));
   const { description } = ROOT_REPLACEMENT.proposed(proposal);
   const confirm = (names: CertifiedNames | undefined): Promise<void> =>
-    confirmPermanent(context, consent, () => [description, ...willCertify(names), ...EARLIER_AGENTS]);
+    confirmPermanent(context, consent, () => [description, ...willCertify(names)]);
   const result = await replaceRoot(work, proposal, confirm);
   if ("waitsUntil" in result) return report(context, ledger, "next         run this command again after that time");
   await awaitValidators(context, ledger);

@@ -3,12 +3,10 @@ import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { firstVersionWith } from "../../base/compat/peer.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { shellWord } from "../../base/statements/shell.js";
 import { durationText, when } from "../../base/statements/time.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
-import { expectMembersAble } from "../../fleet/compat/able-members.js";
 import type { JointChanges } from "../../shards/client/registrar/joint/order.js";
 import {
   type JointFleet,
@@ -30,7 +28,6 @@ import type { MapName } from "../../shards/core/messages.js";
 import { ownerKeyText } from "../../shards/keys/owner-public-key.js";
 import type { CommandContext } from "../../terminal/command.js";
 import { warn } from "../fleet/named-devices.js";
-import { withValidators } from "../shared/sessions.js";
 
 export function describeJoint({ version, order, validUntil }: JointVersion) {
   const { fleetId, periodSeconds, turns, oneTimeKeys, graceSeconds, retainSeconds } = order;
@@ -54,13 +51,11 @@ export async function generateJointly(
   generator: Generator,
   fleet: JointFleet | undefined,
   changes: JointChanges,
-  withMembers = withValidators,
 ): Promise<void> {
   const { fleetId } = changes;
   await devicesOf(generator.ledger, fleetId);
   const order = nextJointOrder(fleet, changes, await firstJointOrder(generator.folder, fleetId));
-  if (fleet?.newest === undefined) await expectAbleMembers(context, generator, withMembers);
-  else warnOfForeign(context, fleet);
+  if (fleet?.newest !== undefined) warnOfForeign(context, fleet);
   const hasRoots = await mayHaveRoots(generator, fleetId);
   const posted = await generateJoint(generator, fleet, order);
   if (fleet?.own === undefined && (await keptRuns(generator.folder, fleetId)).length > 0) {
@@ -72,11 +67,7 @@ export async function generateJointly(
   const { fields, text } = describeJoint(posted);
   const [code, needsApproval] = [masterCode(ownerFingerprint(order.owner)), posted.followsOthers || hasRoots];
   const lifted = await liftedLimits(generator.ledger, { fleetId, version: posted.version - 1 }, posted.validFrom);
-  const lines = [
-    text,
-    `owner code   ${code}`,
-    `agents       before Swarmkeep ${firstVersionWith("joint-shards")} get no key until they are updated`,
-  ];
+  const lines = [text, `owner code   ${code}`];
   if (lifted.length > 0)
     lines.push(`limits       ${lifted.length} lifted; \`swarmkeep shards limit\` excludes devices again`);
   if (needsApproval) {
@@ -107,27 +98,12 @@ export async function approvalSteps(
   return ["as the operator of this machine's validators, run:", ...own.map((path) => `${command} --data ${path}`)];
 }
 
-/** @throws SwarmkeepError `members-outdated` */
-async function expectAbleMembers(
-  context: CommandContext,
-  { ledger }: Generator,
-  withMembers = withValidators,
-): Promise<void> {
-  try {
-    await withMembers(ledger, (validators) => expectMembersAble(validators, "joint-shards"));
-  } catch (error) {
-    if (!(error instanceof SwarmkeepError) || error.kind !== "network") throw error;
-    const needed = `joint shards need validators of Swarmkeep ${firstVersionWith("joint-shards")} or later`;
-    warn(context, `${needed}, which could not be checked: ${error.message}`);
-  }
-}
-
 function warnOfForeign(context: CommandContext, fleet: JointFleet): void {
   const warning = foreignSettings(fleet);
   if (warning !== undefined) warn(context, warning);
 }
 
-/** @throws SwarmkeepError `joint-version-lost`, `joint-version-unusable`, `members-outdated`, `owner-needed`, `shard-way-differs` */
+/** @throws SwarmkeepError `joint-version-lost`, `joint-version-unusable`, `owner-needed`, `shard-way-differs` */
 export async function checkJoint(context: CommandContext, generator: Generator, fleet: JointFleet): Promise<void> {
   const { fleetId } = fleet;
   const { order, ...newest } = expectStillJoint(fleet);
@@ -145,7 +121,6 @@ export async function checkJoint(context: CommandContext, generator: Generator, 
   if (generator.nowSeconds() >= newest.validUntil) throw unusable(`ended at ${when(newest.validUntil)}`);
   expectOwnJoint(fleet);
   warnOfForeign(context, fleet);
-  await expectAbleMembers(context, generator);
   const { fields, text } = describeJoint({ ...newest, order });
   context.print(
     { ...fields, holders: [], replaced: false },

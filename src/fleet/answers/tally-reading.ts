@@ -180,7 +180,7 @@ class Reader {
 
   #itemsOf<Item>(part: RecordAnswer<Item>): readonly Item[] {
     this.#reading.onPart(part);
-    this.isPartial ||= part.missing.some(({ isOutdated }) => !isOutdated);
+    this.isPartial ||= part.missing.length > 0;
     this.begins = part.begins;
     return part.items;
   }

@@ -30,11 +30,7 @@ export interface KeySecrets {
 }
 
 /** Reads a validator's stored keys. Returns undefined if decryption fails, as for another registrar's file. */
-export function storedKeys(
-  batch: BatchFolder,
-  sealer: Sealer,
-  account: string,
-): Promise<Map<number, Uint8Array> | undefined> {
+function storedKeys(batch: BatchFolder, sealer: Sealer, account: string): Promise<Map<number, Uint8Array> | undefined> {
   return channelKeys(batch, sealer, account).catch((error: unknown) => {
     if (hasCode(error, "sealed-file-damaged")) return undefined;
     throw error;

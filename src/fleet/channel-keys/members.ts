@@ -1,18 +1,13 @@
 /** The members of the committee as recipients of channel keys. */
 import type { ClientRequest } from "../../base/net/client.js";
-import { openConnection } from "../../base/net/connection.js";
-import { parseEndpoint } from "../../base/net/endpoint.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { type Validators, contactsOf, listedMember } from "../../ca/client/swarm-signature.js";
-import { preSharedKeyIdentity } from "../../ca/core/pre-shared-key.js";
 
 export interface KeyMember {
   /** The member's account address, in lower case. */
   readonly account: string;
   request(request: ClientRequest): Promise<{ readonly body: Uint8Array }>;
-  /** Returns whether a TLS handshake with a device's channel key succeeds. */
-  accepts(index: number, key: Uint8Array, signal: AbortSignal): Promise<boolean>;
 }
 
 /**
@@ -25,16 +20,6 @@ export async function keyMembers(ledger: MeshLedger, validators: Validators): Pr
     return {
       account: contact.account.toLowerCase(),
       request: async (request) => validators.client(listed()).request(request),
-      async accepts(index, key, signal) {
-        const identity = preSharedKeyIdentity(ledger.mesh.meshId, index);
-        try {
-          (await openConnection(parseEndpoint(listed().endpoint), { kind: "psk", identity, key }, signal)).close();
-          return true;
-        } catch (error) {
-          if (error instanceof SwarmkeepError && error.code === "psk-refused") return false;
-          throw error;
-        }
-      },
     };
   });
 }

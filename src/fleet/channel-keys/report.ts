@@ -1,7 +1,6 @@
 /** Describes missing channel keys, so that all commands and daemons report them in the same words. */
 import { basename } from "node:path";
 
-import { firstVersionWith } from "../../base/compat/peer.js";
 import { RemoteError } from "../../base/net/error-body.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { KeyedBatch } from "./keyed-batch.js";
@@ -61,9 +60,6 @@ function remedyOf(batch: string, lacking: readonly Holding[]): string {
   const command = `\`swarmkeep fleet keys ${batch}\``;
   if (lacking.some(({ isReleased, held }) => !isReleased && held !== undefined)) {
     return `Release the keys for this account with ${command}. If a thief may have them, add --withhold instead.`;
-  }
-  if (lacking.some(({ isOutdated, held }) => isOutdated && held === 0)) {
-    return `Run ${command}: the daemon sends nothing to members before Swarmkeep ${firstVersionWith("key-counts")}.`;
   }
   for (const { error } of lacking) {
     // Show advice only from local errors: text sent by a member is not trusted.

@@ -1,11 +1,12 @@
 /** One round of delivery: asks each member which channel keys it has, and sends those that it lacks. */
 import { type Account, signAsAccount } from "../../ledger/account.js";
+import { fromHex0x } from "../../base/encoding/hex.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { encodePreSharedKeys, keysHashOf } from "../../ca/core/messages.js";
 import { CA_PATH } from "../../ca/core/paths.js";
-import { type OutdatedSupply, recipientOf, releaseEarlier } from "../compat/key-delivery.js";
 import { type KeySecrets, memberKeys } from "./member-keys.js";
 import { type Holding, type Survey, missingOf, surveyKeys } from "./survey.js";
+import { releaseUnmarked } from "./unmarked-batches.js";
 
 /** Validity of a signed list of channel keys. */
 const LIFETIME_SECONDS = 600;
@@ -22,7 +23,7 @@ const LONGEST_REST = 10;
 /** Backoff state, by member and batch, for keys that the member still reports missing after an attempt to send them. */
 export type Attempts = Map<string, { readonly count: number; rest: number; readonly error: unknown }>;
 
-export interface Round extends KeySecrets, Pick<Survey, "batches" | "members" | "signal">, OutdatedSupply {
+export interface Round extends KeySecrets, Pick<Survey, "batches" | "members" | "signal"> {
   readonly wallet: Account;
   /** Domain separator of the fleet registry. */
   readonly separator: Uint8Array;
@@ -45,16 +46,14 @@ export async function deliverKeys(round: Round): Promise<Delivered[]> {
   const { attempts = new Map() as Attempts } = round;
   const survey = (): Promise<Holding[]> => surveyKeys({ ...round, registrar: round.wallet.address });
   let holdings = await survey();
-  if (await releaseEarlier(holdings, round.f, round.wallet.address)) holdings = await survey();
+  if (await releaseUnmarked(holdings, round.f, round.wallet.address)) holdings = await survey();
 
   const lacking = holdings.filter((one) => missingOf(one) > 0);
   const names = new Set(lacking.map(nameOf));
   for (const name of attempts.keys()) if (!names.has(name)) attempts.delete(name);
   const countOf = (one: Holding): number => attempts.get(nameOf(one))?.count ?? 0;
-  const due = holdings
-    // The survey only samples an outdated member's keys, so a command sends them regardless of the result.
-    .filter((one) => (one.isOutdated ? round.suppliesOutdated : one.held !== undefined && missingOf(one) > 0))
-    .filter((one) => one.isReleased && (attempts.get(nameOf(one))?.rest ?? 0) <= 0)
+  const due = lacking
+    .filter((one) => one.held !== undefined && one.isReleased && (attempts.get(nameOf(one))?.rest ?? 0) <= 0)
     // Batches that keep failing must not hold up the others.
     .toSorted((a, b) => countOf(a) - countOf(b));
   for (const attempt of attempts.values()) attempt.rest--;
@@ -77,7 +76,7 @@ export async function deliverKeys(round: Round): Promise<Delivered[]> {
 
 /** Sends a batch's keys in one message: the limit on generated keys per batch is below the limit per message. */
 async function send(holding: Holding, round: Round): Promise<Delivered> {
-  const { keyed, member, held = 0, isOutdated } = holding;
+  const { keyed, member, held = 0 } = holding;
   const { fleetId, batch } = keyed;
   const { signal } = round;
   signal?.throwIfAborted();
@@ -86,8 +85,8 @@ async function send(holding: Holding, round: Round): Promise<Delivered> {
     .map(([position, key]) => ({ index: batch.facts.base + position, key }))
     .toSorted((a, b) => a.index - b.index);
   try {
-    if (keys.length <= (isOutdated ? 0 : held)) return { ...holding, error };
-    const recipient = recipientOf(holding);
+    if (keys.length <= held) return { ...holding, error };
+    const recipient = fromHex0x(member.account);
     const expiry = round.nowSeconds() + LIFETIME_SECONDS;
     const values = { fleetId, keysHash: keysHashOf({ keys, recipient }), expiry };
     const signature = await signAsAccount(round.wallet, statementDigest(round.separator, "PreSharedKeys", values));

@@ -4,7 +4,6 @@ import { basename } from "node:path";
 import { pause, seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { MeshFile } from "../../base/runtime/mesh-file.js";
-import type { Sealer } from "../../base/runtime/sealed-file.js";
 import type { Quorum } from "../../base/statements/quorum.js";
 import { type MeshLedger, withLedger } from "../../committee/client/ledger.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
@@ -27,7 +26,6 @@ export interface KeyFolder {
   readonly address: string;
   /** The folder that contains the registrar's batches. */
   readonly batches: string;
-  readonly sealer?: Sealer;
   /** Restricts the work to one fleet; by default all fleets are included. */
   readonly fleetId?: number | undefined;
 }
@@ -46,9 +44,7 @@ export const keyFolderOf = (registrar: RegistrarFolder): KeyFolder => ({
 
 /** Reports missing keys without sending any. @throws LedgerError; SwarmkeepError `no-committee` */
 export function checkKeys(folder: KeyFolder): Promise<KeyState> {
-  return visit(folder, new OwnBatches(), (found) =>
-    surveyKeys({ ...found, registrar: folder.address, sealer: folder.sealer }),
-  );
+  return visit(folder, new OwnBatches(), (found) => surveyKeys({ ...found, registrar: folder.address }));
 }
 
 export type KeyEvent = { readonly message: string } & (

@@ -2,13 +2,9 @@
  * Asks the members which channel keys they have (docs/protocol/certificates.md, section 3). It signs and changes
  * nothing.
  */
-import { lacks } from "../../base/compat/peer.js";
 import { uplink } from "../../base/net/link-speed.js";
-import type { Sealer } from "../../base/runtime/sealed-file.js";
-import { MAXIMUM_KEY_COUNTS_BYTES, decodeKeyCounts } from "../../ca/core/messages.js";
+import { type KeyCount, MAXIMUM_KEY_COUNTS_BYTES, decodeKeyCounts } from "../../ca/core/messages.js";
 import { CA_PATH } from "../../ca/core/paths.js";
-import { probedKeys } from "../compat/key-probe.js";
-import { countedKeys } from "../compat/unaddressed-keys.js";
 import { type KeyedBatch, isReleased } from "./keyed-batch.js";
 import type { KeyMember } from "./members.js";
 
@@ -20,8 +16,6 @@ export interface Survey {
   readonly registrar: string;
   readonly batches: readonly KeyedBatch[];
   readonly members: readonly KeyMember[];
-  /** Decrypts the registrar's key files; needed only to probe members that lack `key-counts`. */
-  readonly sealer?: Sealer | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -35,8 +29,6 @@ export interface Holding {
   readonly held: number | undefined;
   /** Number of additional keys whose upload named no recipient. They work unless they were meant for another member. */
   readonly unconfirmed?: number;
-  /** Whether the member lacks the capability `key-counts`. */
-  readonly isOutdated: boolean;
   /** Why keys are missing, if that is known. */
   readonly error?: unknown;
 }
@@ -57,7 +49,6 @@ async function holdingsOf(member: KeyMember, survey: Survey, released: ReadonlyS
     member,
     isReleased: released.has(keyed),
     held: undefined,
-    isOutdated: false,
   }));
   try {
     const path = `${CA_PATH.preSharedKeys}/${survey.registrar.toLowerCase()}`;
@@ -70,11 +61,17 @@ async function holdingsOf(member: KeyMember, survey: Survey, released: ReadonlyS
     const counts = new Map(decodeKeyCounts(body).map((one) => [one.base, one]));
     return unknown.map((one) => ({ ...one, ...countedKeys(counts.get(one.keyed.batch.facts.base), one.isReleased) }));
   } catch (error) {
-    if (!lacks("key-counts", error)) return unknown.map((one) => ({ ...one, error }));
+    return unknown.map((one) => ({ ...one, error }));
   }
-  const holdings: Holding[] = [];
-  for (const one of unknown) {
-    holdings.push({ ...one, isOutdated: true, ...(await probedKeys(one, survey.sealer, signal)) });
-  }
-  return holdings;
+}
+
+/**
+ * Splits a validator's keys of a batch into those that count as its own, and the rest. Registrars before 0.4.0 uploaded
+ * keys without a recipient, and such stored keys may be another member's. They count only if the batch is not marked as
+ * released, as is the case if such a registrar sent it.
+ */
+function countedKeys(count: KeyCount | undefined, isReleased: boolean): { held: number; unconfirmed: number } {
+  const { all = 0, addressed = 0 } = count ?? {};
+  const held = isReleased ? addressed : all;
+  return { held, unconfirmed: Math.max(0, all - held) };
 }

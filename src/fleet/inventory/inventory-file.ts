@@ -104,7 +104,7 @@ export class InventoryWriter {
 export interface InventoryFile {
   /** Headings of the additional columns, which follow serial number, MAC address and name. */
   readonly columns: readonly string[];
-  /** Undefined in a file that stores none (../compat/label-headings.ts). */
+  /** Undefined in a file that stores none (./label-headings.ts). */
   readonly labelHeadings: LabelHeadings | undefined;
   /** Returns the rows from position `block * BLOCK_ROWS`. */
   rows(block: number): Promise<readonly InventoryRow[]>;

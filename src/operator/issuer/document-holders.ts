@@ -4,7 +4,6 @@
  */
 import { setMaxListeners } from "node:events";
 
-import { lacks } from "../../base/compat/peer.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { createClient } from "../../base/net/client.js";
@@ -144,7 +143,6 @@ export async function publishDocument<T extends Signed>(
       return equalBytes(stored, document.encoded) ? undefined : `keeps version ${kind.numberOf(kind.verify(stored))}`;
     } catch (error) {
       awaitsApproval ||= error instanceof SwarmkeepError && error.code === "not-approved";
-      if (lacks("root-documents", error)) return "runs an earlier program";
       return error instanceof Error ? error.message : String(error);
     }
   };

@@ -172,8 +172,6 @@ export interface CertifyOptions extends OverlapChoice {
    * DNS names shared by all members. Used only for the mesh's first cross-certificate; later ones inherit the names.
    */
   readonly shared?: readonly string[];
-  /** Decides whether the mesh's first certificate announces the second format of revocation lists; by default it does. */
-  readonly areMembersUpdated?: () => Promise<boolean>;
   /** Called before the root CA signs, with the hosts of members that it will certify; a rejection prevents the signature. */
   readonly confirm?: (hosts: readonly string[]) => Promise<void>;
 }
@@ -198,7 +196,7 @@ export async function certifyGroupKeys(
   ledger: MeshLedger,
   root: RootAuthority,
   sender: TransactionSender,
-  { crlUrl, again = false, shared = [], confirm, areMembersUpdated, endOverlap }: CertifyOptions = {},
+  { crlUrl, again = false, shared = [], confirm, endOverlap }: CertifyOptions = {},
 ): Promise<Certified> {
   const named = crlUrl === undefined ? {} : { crlUrl: checkedCrlUrl(crlUrl) };
   const facts = { ...(await groupFacts(ledger)), ...named };
@@ -230,7 +228,7 @@ export async function certifyGroupKeys(
           hosts: registered,
           names: [],
           shared,
-          secondListFormat: isFounding && ((await areMembersUpdated?.()) ?? true),
+          secondListFormat: isFounding,
         }
       : {
           hosts: hostsToName(registered, permittedHosts(newest.encoded), await validNameGrants(ledger)),
@@ -281,7 +279,7 @@ export async function postCertificate(
   // A folder without a record has taken the names from the ledger, so they become its own only by `mesh root adopt`.
   const { own, inService } = await authorshipOf(ledger, root.folder);
   if (own !== undefined || inService.length === 0) await recordAsOwn(root.folder, [certificate]);
-  // Validators of earlier versions serve the last certificate on the ledger, so the current root's comes last.
+  // The current root's certificate comes last, since it shows a later run that this one is complete.
   if (formerData !== undefined)
     await sender.send({ to: addresses.anchor, data: formerData, action: "certify the group keys for the overlap" });
   const receipt = await sender.send({ to: addresses.anchor, data, action: "certify the group keys" });

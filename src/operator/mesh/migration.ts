@@ -47,8 +47,6 @@ export interface MigrationOptions extends AdoptionOptions {
   readonly parameters?: { readonly values: MeshParameters; readonly path: string } | undefined;
   /** A new outage budget for the mesh's present parameters, in place of `parameters`. */
   readonly budgetSeconds?: number | undefined;
-  /** Whether to lengthen the budget although some validators do not report their version. */
-  readonly force?: boolean | undefined;
   /** File of the proposal for the validators' operators. */
   readonly proposalPath: string;
   /** Called when that file is written, before the wait for approvals. */

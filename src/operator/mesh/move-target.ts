@@ -38,7 +38,6 @@ export interface MoveTarget {
 export interface MoveTargetOptions {
   readonly parameters?: { readonly values: MeshParameters; readonly path: string } | undefined;
   readonly confirmations?: number | undefined;
-  readonly force?: boolean | undefined;
   readonly say: (text: string) => void;
 }
 
@@ -132,7 +131,7 @@ async function whyReplaced(ledger: MeshLedger, kept: MeshAddresses): Promise<str
 async function decided(
   operator: OperatorFolder,
   ledger: MeshLedger,
-  { parameters: given, force, say }: MoveTargetOptions,
+  { parameters: given, say }: MoveTargetOptions,
 ): Promise<MoveState> {
   const path = operator.folder.file(STATE_FILE);
   const { anchor: from } = ledger.addresses;
@@ -162,7 +161,7 @@ async function decided(
       details: { parameter: changed },
     });
   }
-  await reviewListLifetime(ledger, current, parameters, { force, say });
+  await reviewListLifetime(ledger, current, parameters, say);
   // Recheck the chain only if the finality rule changes. The running mesh shows that it meets the other requirements.
   if (parameters.finalityBlocks !== current.finalityBlocks) {
     await expectFitChain(ledger.endpoint, parameters.finalityBlocks);

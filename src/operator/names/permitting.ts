@@ -12,12 +12,7 @@ import type { Receipt, TransactionSender } from "../../ledger/sender.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
-import {
-  expectRangesRead,
-  expectSecondListFormat,
-  expectSharedNames,
-  hasCurrentProfile,
-} from "../compat/name-support.js";
+import { announcesSecondListFormat } from "../../ca/core/x509/list-format.js";
 import { knownCompanyChain } from "../company/company-operator.js";
 import { type CertifiedContent, postCertificate } from "../mesh/certification.js";
 import { namesOf } from "../mesh/certified-names.js";
@@ -35,10 +30,6 @@ export interface NameChange extends OverlapChoice {
   readonly shared?: readonly string[] | undefined;
   /** Also replaces the name constraints and the format of revocation lists with the current ones. */
   readonly updatesProfile?: boolean;
-  /**
-   * Permits an IP range or shared name even if some validators are unreachable, and so may be too old to support it.
-   */
-  readonly force?: boolean | undefined;
 }
 
 export interface ChangedNames {
@@ -52,7 +43,7 @@ export interface ChangedNames {
 
 /**
  * Has both roots certify their issuers again, with the same keys. A second call continues one that was interrupted.
- * @throws SwarmkeepError `keys-uncertified`, `too-many-domains`, `domain-unknown`, `root-forbids-name`, `validators-outdated`
+ * @throws SwarmkeepError `keys-uncertified`, `too-many-domains`, `domain-unknown`, `root-forbids-name`
  */
 export async function changeOwnNames(
   ledger: MeshLedger,
@@ -74,10 +65,8 @@ export async function changeOwnNames(
   if (second !== undefined) expectPermittedBy(second, "P-256 root", [...added, ...newlyShared]);
   for (const authority of (added.length === 0 ? undefined : await knownCompanyChain(keeper, mesh))?.path ?? [])
     expectPermittedBy(authority, `company's CA ${describeName(authority.subject)}`, added, isWhollyPermittedBy);
-  await expectRangesRead(mesh.holders, added, change.force === true);
-  if (newlyShared.length > 0) await expectSharedNames(mesh.holders, change.force === true);
-  const secondListFormat = change.updatesProfile === true && !hasCurrentProfile(cross);
-  if (secondListFormat) await expectSecondListFormat(mesh.holders, change.force === true);
+  // Every cross-certificate that announces the second CRL format also has the current name constraints.
+  const secondListFormat = change.updatesProfile === true && !announcesSecondListFormat(cross);
   const isSame = !secondListFormat && permitted.join() === before.join() && shared.join() === sharedBefore.join();
   const receipt = isSame
     ? undefined

@@ -1,5 +1,4 @@
 /** Warns before a re-key of the devices that have no manifest key with which they could enrol again. */
-import { ifSupported, firstVersionWith } from "../../base/compat/peer.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { agreedByMoreThan } from "../../base/statements/quorum.js";
 import { visibleText } from "../../base/statements/text.js";
@@ -37,12 +36,9 @@ export async function countStranded(
 ): Promise<string[]> {
   const { n, f } = signers.quorum;
   const answers = await Promise.allSettled(
-    signers.members.map(async (member) =>
-      ifSupported("tightening-routes", listedBy(signers.client(member), projection)),
-    ),
+    signers.members.map(async (member) => listedBy(signers.client(member), projection)),
   );
-  const lists = answers.flatMap((one) => (one.status === "fulfilled" && one.value ? [one.value] : []));
-  const outdated = answers.filter(({ status }) => status === "fulfilled").length - lists.length;
+  const lists = answers.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
   const listed = new Set(agreedByMoreThan(f, lists.flat()));
   const devices = { firstBoot: 0, others: 0 };
   for (const { base, count } of batchesOf(projection)) {
@@ -57,9 +53,9 @@ export async function countStranded(
   if (others > 0) {
     const subject = `${others} ${firstBoot === 0 ? "" : "other "}${others === 1 ? "device" : "devices"}`;
     lines.push(
-      lists.length < n - f || outdated > 0
-        ? `Warning: any of ${subject} may have no manifest key: ${lists.length} of ${n} members have reported, and ${outdated} of the others must be upgraded first.`
-        : `Not counted: ${subject} with a manifest key, or in first-boot batches from before ${firstVersionWith("tightening-routes")} whose registrar has not run \`swarmkeep fleet tighten\`.`,
+      lists.length < n - f
+        ? `Warning: any of ${subject} may have no manifest key: ${lists.length} of ${n} members have reported.`
+        : `Not counted: ${subject} with a manifest key, or in first-boot batches from before 0.6.0 whose registrar has not run \`swarmkeep fleet tighten\`.`,
     );
   }
   return lines.length === 0 ? [] : [...lines, REMEDY];

@@ -15,7 +15,7 @@ import { type Mined, Round } from "./round.js";
 const REQUESTS_IN_ROUND = Math.floor(MAXIMUM_COLUMNS / ADD_LIMITS.headings);
 /** Requests wait for the current round however long it takes: another round could only wait for the folder turn. */
 const GATHERING_MILLISECONDS = 3_600_000;
-/** Validators of older versions take one upload in 5 s, so more at once would only use up each other's retries. */
+/** Validators limit the rate of uploads, so many at once would only use up each other's retries. */
 const UPLOADS_AT_ONCE = 2;
 
 class Line {

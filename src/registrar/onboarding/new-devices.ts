@@ -9,7 +9,6 @@ import type { Differences } from "../../fleet/inventory/comparison.js";
 import { NOBODY } from "../../fleet/inventory/label-holders.js";
 import { cleanCell } from "../../fleet/inventory/list-source.js";
 import { placeOf } from "../../fleet/registrar.js";
-import { expectCanTighten } from "../../fleet/tightening.js";
 import { planBatch, provisionPlanned } from "../batch-plan.js";
 import { openBatch } from "../batches.js";
 import type { Connection } from "../connections.js";
@@ -53,7 +52,6 @@ export async function registerNew(
   const { fleetId, inventory } = fleet;
   const comparison = await compareWithFleet(turn.folder, fleetId, plan);
   const hasNew = comparison.devices.includes(NOBODY);
-  if (hasNew) await expectCanTighten(await connection.validators());
   if (hasNew && fleetId !== undefined) {
     const { batches } = await ledger.contracts.fleets.fleetOf(fleetId);
     // A batch that turns out to be registered may have some of the devices.

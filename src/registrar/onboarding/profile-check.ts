@@ -7,9 +7,8 @@ import {
   isSameProfile,
   readProfile,
 } from "../../ca/core/profiles/profile.js";
-import { withLabelColumns } from "../../fleet/compat/label-headings.js";
+import { withLabelColumns } from "../../fleet/inventory/label-headings.js";
 import type { DeviceCells } from "../../fleet/device-columns.js";
-import { expectCanSignSettings } from "../../fleet/fleet-settings.js";
 import { isSameHeading } from "../../fleet/inventory/headings.js";
 import { mergedHeadings } from "../../fleet/inventory/labels.js";
 import type { ReturningList } from "../../fleet/inventory/returning-list.js";
@@ -29,7 +28,7 @@ import { lifetimeOf, scopeOf } from "./terms.js";
 /** Stands in for the scope of a registrar that has no grant yet. */
 const SAMPLE_SCOPE = "grp:sample";
 
-/** @throws SwarmkeepError `other-profile`, `bad-profile-cell`, `name-not-allowed`, `members-outdated` */
+/** @throws SwarmkeepError `other-profile`, `bad-profile-cell`, `name-not-allowed` */
 export async function checkProfile(
   turn: RegistrarSession,
   connection: Connection,
@@ -42,7 +41,6 @@ export async function checkProfile(
   if (devices.length === 0) return;
   const reviewer = { ledger: connection.ledger, folder: turn.folder, account: turn.account, fleetId: fleet.fleetId };
   expectUsable(await reviewProfile(reviewer, profile, devices), true);
-  await expectCanSignSettings(await connection.validators());
 }
 
 /** @throws SwarmkeepError `other-profile`, `bad-profile-cell` */

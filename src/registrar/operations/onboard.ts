@@ -9,7 +9,7 @@ import type { OnboardRequest, OnboardResult } from "./onboard-types.js";
  * `joinDevice` for each given device. The first call creates a tightened fleet without the join method csr. A repeated
  * call completes an interrupted one, and otherwise returns the same tokens.
  * @throws SwarmkeepError `bad-inventory`, `similar-serial`, `label-moved`, `bad-name`, `batch-exists`, `batch-missing`,
- *   `unknown-fleet`, `no-such-device`, `revoked`, `members-outdated`, `too-few-validators`, `bad-profile`, `bad-profile-cell`,
+ *   `unknown-fleet`, `no-such-device`, `revoked`, `too-few-validators`, `bad-profile`, `bad-profile-cell`,
  *   `name-not-allowed`, `other-profile`, `profile-disputed`, `folder-outdated`, and the errors of `register`
  * @example
  * ```ts

@@ -19,7 +19,7 @@ export function showProfile(session: RegistrarSession, request: ProfileRequest):
 /**
  * Has the committee sign a fleet's profile, which each device gets with its next certificate. It signs a new record also
  * for the profile in force, which takes precedence over any record that somebody has held back.
- * @throws SwarmkeepError `bad-profile`, `bad-profile-cell`, `name-not-allowed`, `not-confirmed`, `members-outdated`,
+ * @throws SwarmkeepError `bad-profile`, `bad-profile-cell`, `name-not-allowed`, `not-confirmed`,
  *   `too-few-parts`, `folder-outdated`, and the errors of `showProfile`
  * @example
  * ```ts

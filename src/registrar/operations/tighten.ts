@@ -3,7 +3,7 @@ import { toHex0x } from "../../base/encoding/hex.js";
 import { batchNames } from "../../fleet/batch-folder.js";
 import { sendFirstBootProof } from "../../fleet/first-boot-proof.js";
 import { batchesFolder } from "../../fleet/registrar-folder.js";
-import { expectCanTighten, tightenFleet, tighteningOf } from "../../fleet/tightening.js";
+import { tightenFleet, tighteningOf } from "../../fleet/tightening.js";
 import type { Fleet } from "../../ledger/projection.js";
 import { openBatch } from "../batches.js";
 import type { Connection } from "../connections.js";
@@ -27,8 +27,8 @@ export type TightenResult = {
 
 /**
  * Tightens a fleet permanently: a TLS handshake no longer replaces an agent's key, and first-boot codes work only in
- * first-boot batches. Older agents, which do not prove their batch, can then no longer enrol with such a code.
- * @throws SwarmkeepError `no-such-fleet`, `not-registrar`, `members-outdated`, `too-few-parts`, `too-few-validators`
+ * first-boot batches.
+ * @throws SwarmkeepError `no-such-fleet`, `not-registrar`, `too-few-parts`, `too-few-validators`
  * @example
  * ```ts
  * await tighten(session, { fleet });
@@ -41,7 +41,6 @@ export async function tighten(session: RegistrarSession, request: TightenRequest
     const registered = await ownFleet(session, ledger, request, fleet);
     const { isTightened, missed } = await tighteningOf(await validators(), fleet);
     if (isTightened === true) return { fleet, already: true, missed };
-    await expectCanTighten(await validators());
     await request.confirm?.();
     await proveFirstBootBatches(session, { ledger, validators }, registered);
     const given = await tightenFleet(ledger, await validators(), session.registrar.wallet, registered);
@@ -53,7 +52,7 @@ export async function tighten(session: RegistrarSession, request: TightenRequest
   });
 }
 
-/** Sends the proofs that an earlier version has not, which keeps its EST codes valid and lets `mesh rekey` count. */
+/** Batches from before 0.6.0 have no proof at the members. It keeps their EST codes valid, and lets `mesh rekey` count. */
 async function proveFirstBootBatches(
   { registrar }: RegistrarSession,
   connection: Connection,

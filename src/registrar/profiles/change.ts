@@ -1,5 +1,4 @@
 /** The steps of the operations `showProfile` and `setProfile`. */
-import { firstVersionWith } from "../../base/compat/peer.js";
 import { refused } from "../../base/statements/errors.js";
 import {
   type CertificateProfile,
@@ -8,7 +7,7 @@ import {
   isSameProfile,
   nameOfProfile,
 } from "../../ca/core/profiles/profile.js";
-import { type SettingsState, expectCanSignSettings } from "../../fleet/fleet-settings.js";
+import type { SettingsState } from "../../fleet/fleet-settings.js";
 import { openInventory } from "../../fleet/inventory/inventory.js";
 import { profileCautions } from "../../fleet/profiles/cautions.js";
 import { notedProfile } from "../../fleet/profiles/noted-profile.js";
@@ -30,8 +29,6 @@ import type { RegistrarSession } from "../session.js";
 import { type FleetProfile, hasSentCells, readFleetProfile, sendCells, signProfile } from "./keeping.js";
 import { expectUsable, livingDevices, reviewProfile } from "./review.js";
 import { profileOf } from "../../fleet/profiles/choice.js";
-
-const VERSION = firstVersionWith("fleet-settings");
 
 async function open(session: RegistrarSession, connection: Connection, request: ProfileRequest) {
   const [{ ledger }, { folder, account }, fleetId] = [connection, session, await numberOf(session, request)];
@@ -113,7 +110,6 @@ async function change(
   const profile = profileOf(request.profile, previous);
   expectNotOverruled(found, profile, begunAfter);
   const reviewed = expectUsable(await review(profile), isReal);
-  await expectCanSignSettings(await connection.validators());
   const isChanged = !isSameProfile(previous, profile);
   const needsConfirmation = isChanged && (await mayHaveEnrolled(turn, connection, fleetId));
   const consequences = needsConfirmation ? consequencesOf(fleetId, previous, profile) : [];
@@ -141,8 +137,8 @@ async function change(
 function consequencesOf(fleet: number, previous: CertificateProfile, profile: CertificateProfile): string[] {
   const file = nameOfProfile(previous) === undefined ? `, where FILE contains ${JSON.stringify(previous)}` : "";
   const upgrades = [
-    `agents before Swarmkeep ${VERSION} cannot renew under this profile`,
-    `programs that verify with an earlier Swarmkeep library refuse the new certificates, so upgrade them too, as well as CoAP gateways and all validators`,
+    "agents before Swarmkeep 0.7.0 cannot renew under this profile",
+    "programs that verify with an earlier Swarmkeep library refuse the new certificates, so upgrade them too",
   ];
   return [
     ...(isSameProfile(profile, PROFILES.peer) ? [] : upgrades),

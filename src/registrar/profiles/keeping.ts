@@ -8,12 +8,7 @@ import { refused } from "../../base/statements/errors.js";
 import { PROFILE_CELLS, pageOf } from "../../ca/core/names/device-page.js";
 import { type CertificateProfile, PROFILES, columnsOf, isSameProfile } from "../../ca/core/profiles/profile.js";
 import { updateDeviceSettings } from "../../fleet/device-settings.js";
-import {
-  type SettingsState,
-  expectCanSignSettings,
-  readFleetSettings,
-  signFleetSettings,
-} from "../../fleet/fleet-settings.js";
+import { type SettingsState, readFleetSettings, signFleetSettings } from "../../fleet/fleet-settings.js";
 import { openInventory } from "../../fleet/inventory/inventory.js";
 import { type NotedProfile, noteProfile } from "../../fleet/profiles/noted-profile.js";
 import {
@@ -77,7 +72,7 @@ export async function findProfile(
 
 /**
  * Returns once t members have a fleet's profile and its cells. Runs before a device gets any means to enrol.
- * @throws SwarmkeepError `profile-disputed`, `members-outdated`, `too-few-parts`, `too-few-validators`
+ * @throws SwarmkeepError `profile-disputed`, `too-few-parts`, `too-few-validators`
  */
 export async function keepProfile(
   turn: RegistrarSession,
@@ -91,7 +86,6 @@ export async function keepProfile(
     const { message, advice } = disputeOf(fleetId, profile, reported);
     throw refused("profile-disputed", message, advice);
   }
-  if (state === "lacking") await expectCanSignSettings(await connection.validators());
   // Members that have lost the record may have lost the cells too.
   const mayBeLost = state === "lacking" && columnsOf(profile).length > 0;
   const isComplete = !mayBeLost && (await hasSentCells(turn.folder, fleetId, profile));

@@ -11,7 +11,7 @@ import { type CertificateProfile, columnsOf } from "../../ca/core/profiles/profi
 import type { ProfileCells } from "../../ca/core/profiles/profile-cells.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import type { BatchFacts } from "../../fleet/batch-folder.js";
-import { withLabelColumns } from "../../fleet/compat/label-headings.js";
+import { withLabelColumns } from "../../fleet/inventory/label-headings.js";
 import type { DeviceCells } from "../../fleet/device-columns.js";
 import { openInventory } from "../../fleet/inventory/inventory.js";
 import { cellProblem, cellsOf } from "../../fleet/profiles/device-cells.js";

@@ -54,7 +54,7 @@ export async function lineageOf(
     (spare !== undefined
       ? isSameLabel("serial", spare.serial, named.device.serial)
       : (await revokedAlready(connection.ledger, [index])).length === 0 &&
-        (await recordedCertificates(turn, connection, named.fleetId, index))?.length === 0);
+        (await recordedCertificates(turn, connection, named.fleetId, index)).length === 0);
   return { inventory, predecessor: isRepeated ? await predecessorAt(turn, inventory, replaces) : named, warnings };
 }
 
@@ -80,7 +80,6 @@ export async function listedHashOf(batch: BatchFolder, index: number): Promise<s
  * Refuses a key that the device, or one that it has replaced, has in its manifest, as its factory key, or in a
  * certificate that validators still retain.
  * @param keyHash in hexadecimal
- * @returns warnings
  * @throws SwarmkeepError `same-key`
  */
 export async function expectNewKey(
@@ -88,19 +87,13 @@ export async function expectNewKey(
   connection: Connection,
   { inventory, predecessor }: Lineage,
   keyHash: string,
-): Promise<string[]> {
-  const warnings: string[] = [];
+): Promise<void> {
   for (const index of [predecessor.device.index, ...predecessorsOf(inventory, predecessor.device.index)]) {
     const { device, fleetId, batch, factory } = await predecessorAt(turn, inventory, index);
     const certificates = await recordedCertificates(turn, connection, fleetId, device.index);
     const used = [await listedHashOf(batch, device.index), factory.keyHash && bytesToHex(factory.keyHash)];
-    if ([...used, ...(certificates ?? []).map(({ key }) => key)].includes(keyHash)) throw sameKey(device.index);
-    if (certificates === undefined)
-      warnings.push(
-        `the validators keep no record, so the key was not compared with the certificates of device ${device.index}`,
-      );
+    if ([...used, ...certificates.map(({ key }) => key)].includes(keyHash)) throw sameKey(device.index);
   }
-  return warnings;
 }
 
 function sameKey(index: number): SwarmkeepError {

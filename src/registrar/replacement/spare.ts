@@ -53,7 +53,7 @@ export async function spareOf(
     if (bitmap.isBarred(index)) throw taken(serial, index, "is on hold");
     if (predecessorsOf(inventory, index).length > 0) throw taken(serial, index, "has replaced another device");
     const certificates = await recordedCertificates(turn, connection, fleetId, index);
-    if (certificates?.length !== 0) throw taken(serial, index, certificates ? "has enrolled" : "may have enrolled");
+    if (certificates.length > 0) throw taken(serial, index, "has enrolled");
   }
   return {
     serial,

@@ -67,7 +67,7 @@ export async function carryOut(
   await expectWayPermitted(connection.ledger, predecessor, way);
   const kept = await keepProfile(turn, connection, predecessor.fleetId);
   if (way.credential?.kind === "acme") expectServerProfile(kept.profile, predecessor.fleetId);
-  const ofKey = way.key ? await expectNewKey(turn, connection, lineage, bytesToHex(hashOfKey(way.key.key))) : [];
+  if (way.key) await expectNewKey(turn, connection, lineage, bytesToHex(hashOfKey(way.key.key)));
   const replacement = { turn, connection, request, lineage, way, spare };
   const { batch, isRepeated, warnings } = await retry(() => exchange(replacement), {
     attempts: ATTEMPTS,
@@ -76,7 +76,7 @@ export async function carryOut(
   failpoint("replace.after-registration");
   const { fleetId, device } = predecessor;
   const successor = batch.facts.base;
-  const hasEnrolled = isRepeated && Boolean((await recordedCertificates(turn, connection, fleetId, successor))?.length);
+  const hasEnrolled = isRepeated && (await recordedCertificates(turn, connection, fleetId, successor)).length > 0;
   if (isRepeated && !hasEnrolled) await untilNextSecond();
   const handed = hasEnrolled
     ? NOTHING
@@ -95,7 +95,6 @@ export async function carryOut(
       ...lineage.warnings,
       ...kept.warnings,
       ...(isRepeated ? [again] : []),
-      ...ofKey,
       ...(spare?.warnings ?? []),
       ...(spare?.unused
         ? [`the spare was registered as device ${spare.unused.index}, which is revoked with its token or delivery`]

@@ -90,19 +90,15 @@ describe("a mesh that survives an outage of a day", () => {
     expect([await move(DAY), await move(8 * DAY)]).to.deep.equal(["nothing-to-migrate", "budget-too-long"]);
   });
 
-  it("lengthens the budget only if validators report support, and warns of agents and fleets", async () => {
+  it("warns of fleets whose certificates would not outlast a longer budget", async () => {
     await world.session.connected(async ({ ledger }) => {
       const [current, said] = [await parametersAt(ledger.contracts.anchor), [] as string[]];
-      const review = (budget: number, force = false) =>
-        reviewListLifetime(ledger, current, withOutageBudget(current, budget), {
-          force,
-          say: (line) => void said.push(line),
-        });
+      const review = (budget: number) =>
+        reviewListLifetime(ledger, current, withOutageBudget(current, budget), (line) => void said.push(line));
       await review(3_600);
-      // The members have registered no address.
-      expect(await codeOf(() => review(2 * DAY))).to.equal("validators-outdated");
-      await review(2 * DAY, true);
-      expect(said.join()).to.include("update agents before 0.6.0").and.to.include("certificates of fleet 1 ");
+      expect(said).to.deep.equal([]);
+      await review(2 * DAY);
+      expect(said.join()).to.include("certificates of fleet 1 ");
     });
   });
 });

@@ -12,9 +12,8 @@ import {
   encodeTighteningRequest,
   tighteningDigest,
 } from "../../../src/ca/core/tightening.js";
-import { abilitiesRoute } from "../../../src/ca/node/abilities.js";
 import { decodePartialAnswer } from "../../../src/committee/core/api.js";
-import { expectCanTighten, tighteningOf } from "../../../src/fleet/tightening.js";
+import { tighteningOf } from "../../../src/fleet/tightening.js";
 import { publicKeyStruct } from "../../../src/ledger/points.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { seed } from "../../ca/core/fixtures.js";
@@ -35,15 +34,15 @@ describe("the record of a tightened fleet", () => {
   const upload = (numbers: readonly number[], sent = record) =>
     Promise.all(numbers.map((number) => mesh.at(number).request(CA_PATH.tightenedFleets, encodeTightening(sent))));
 
-  /** The registrar's view of the committee, in which some seats have an earlier version. */
-  const validators = (outdated: readonly number[] = []) =>
+  /** The registrar's view of the committee, in which some seats pose as a version without the route. */
+  const validators = (posing: readonly number[] = []) =>
     ({
       quorum: quorumOf(4),
       members: mesh.committee.map((seat) => ({ seat, account: getBytes(accountOf(seat)) })),
       client: ({ seat }: { seat: number }) => ({
         async request({ path }: { path: string }) {
-          if (outdated.includes(seat)) throw refused("not-found", "there is no such route", "Check the path.");
-          return { body: await callRoute([abilitiesRoute, ...mesh.at(seat).routes], "GET", path) };
+          if (posing.includes(seat)) throw refused("not-found", "there is no such route", "Check the path.");
+          return { body: await callRoute(mesh.at(seat).routes, "GET", path) };
         },
       }),
     }) as unknown as Validators;
@@ -116,17 +115,12 @@ describe("the record of a tightened fleet", () => {
   });
 
   it("shows a fleet as tightened once a quorum has the record, and as unknown if absent members decide", async () => {
-    const state = async (outdated?: number[]) => (await tighteningOf(validators(outdated), FLEET)).isTightened;
+    const state = async (posing?: number[]) => (await tighteningOf(validators(posing), FLEET)).isTightened;
     await upload([1, 2]);
-    expect([await state(), await state([3, 4])]).to.deep.equal([false, false]);
+    expect([await state(), await state([3, 4])]).to.deep.equal([false, undefined]);
     await upload([3]);
     expect(await tighteningOf(validators(), FLEET)).to.deep.equal({ isTightened: true, missed: [accountOf(4)] });
     await mesh.stop(3);
     expect(await state()).to.equal(undefined);
-  });
-
-  it("needs a quorum of members that know it", async () => {
-    await expectCanTighten(validators([4]));
-    expect(await codeOf(expectCanTighten(validators([3, 4])))).to.equal("members-outdated");
   });
 });

@@ -3,6 +3,7 @@ import { join } from "node:path";
 
 import { type BaseWallet, getBytes } from "ethers";
 
+import { signAsAccount } from "../../../src/ledger/account.js";
 import { Projection } from "../../../src/ledger/projection.js";
 import type { ClientRequest } from "../../../src/base/net/client.js";
 import { RemoteError } from "../../../src/base/net/error-body.js";
@@ -11,6 +12,9 @@ import { makeFolder } from "../../../src/base/runtime/atomic-file.js";
 import type { MeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js";
 import { JOIN_METHOD } from "../../../src/base/statements/cose.js";
+import { statementDigest } from "../../../src/base/statements/eip712.js";
+import { encodePreSharedKeys, keysHashOf } from "../../../src/ca/core/messages.js";
+import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { readDelivery } from "../../../src/ca/client/provisioning/keystore.js";
 import { type KeyedBatch, keyedPositions, release } from "../../../src/fleet/channel-keys/keyed-batch.js";
 import type { KeyMember } from "../../../src/fleet/channel-keys/members.js";
@@ -32,6 +36,8 @@ export interface StoringMember extends KeyMember {
   readonly folder: string;
   /** Those that reached it. */
   readonly requests: ClientRequest[];
+  /** Returns whether a device's channel key is the one that the member stores. */
+  accepts(index: number, key: Uint8Array): boolean;
 }
 
 export type KeyWorld = Awaited<ReturnType<typeof keyWorld>>;
@@ -94,17 +100,17 @@ export async function keyWorld() {
       return keyed;
     },
 
-    /** Starts a member, with the keys that `folder` has. An outdated one lacks the route that counts them. */
-    async member(account: string, { folder = join(root, account), isOutdated = false } = {}): Promise<StoringMember> {
+    /** Starts a member, with the keys that `folder` has. */
+    async member(account: string, { folder = join(root, account) } = {}): Promise<StoringMember> {
       await makeFolder(folder);
       const psk = await PskStore.open(folder, sealer, context, projection);
       const routes = pskRoutes({
         psk,
-        account: isOutdated ? "" : account,
+        account,
         signingStatus: new SigningStatus(projection),
         nowSeconds,
         limited: () => undefined,
-      }).filter(({ method }) => !isOutdated || method === "POST");
+      });
       const requests: ClientRequest[] = [];
       return {
         account: account.toLowerCase(),
@@ -121,9 +127,26 @@ export async function keyWorld() {
           const exchange = { body: request.body, parameters: { registrar: parameter } } as unknown as Exchange;
           return (await route.handle(exchange, {} as Caller)) as { body: Uint8Array };
         },
-        accepts: async (index, key) =>
+        accepts: (index, key) =>
           Buffer.from(key).equals(psk.find(preSharedKeyIdentity(meshId, index)) ?? Buffer.alloc(0)),
       };
+    },
+
+    /**
+     * Stores the keys of all batches at a member without a recipient, as a registrar before 0.4.0 did.
+     * @param owner the account for which the keys were derived
+     */
+    async storeUnaddressed(member: StoringMember, owner = member.account): Promise<void> {
+      for (const { fleetId, batch, positions } of batches) {
+        const keys = positions.map((position) => {
+          const index = batch.facts.base + position;
+          return { index, key: validatorPreSharedKey(wholeKeys.get(index) as Uint8Array, meshId, getBytes(owner)) };
+        });
+        const values = { fleetId, keysHash: keysHashOf({ keys }), expiry: ++now + 600 };
+        const digest = statementDigest(context.separators.fleets, "PreSharedKeys", values);
+        const body = encodePreSharedKeys({ ...values, keys, signature: await signAsAccount(wallet, digest) });
+        await member.request({ method: "POST", path: CA_PATH.preSharedKeys, body });
+      }
     },
 
     /** Runs one round of the registrar's daemon, a second after the previous one. */
@@ -145,12 +168,9 @@ export async function keyWorld() {
     },
 
     /** Returns the number of devices that could not open a channel to a member, with the key that they derive. */
-    async refusedBy(member: KeyMember): Promise<number> {
-      const { signal } = new AbortController();
-      const tried = [...wholeKeys].map(([index, whole]) =>
-        member.accepts(index, validatorPreSharedKey(whole, meshId, getBytes(member.account)), signal),
-      );
-      return (await Promise.all(tried)).filter((isAccepted) => !isAccepted).length;
+    refusedBy(member: StoringMember): number {
+      const own = (whole: Uint8Array): Uint8Array => validatorPreSharedKey(whole, meshId, getBytes(member.account));
+      return [...wholeKeys].filter(([index, whole]) => !member.accepts(index, own(whole))).length;
     },
   };
 }

@@ -4,6 +4,7 @@ import { expect } from "chai";
 import { Wallet, getBytes } from "ethers";
 
 import type { ClientRequest } from "../../../src/base/net/client.js";
+import { RemoteError } from "../../../src/base/net/error-body.js";
 import { FleetMetrics } from "../../../src/fleet/answers/fleet-metrics.js";
 import { channelKeysPath } from "../../../src/fleet/batch-folder.js";
 import { release, withhold } from "../../../src/fleet/channel-keys/keyed-batch.js";
@@ -25,7 +26,6 @@ const answering = (member: KeyMember, method: string, answer: () => Uint8Array):
   ...member,
   request: async (request) => (request.method === method ? { body: answer() } : member.request(request)),
 });
-const COMMAND = { suppliesOutdated: true };
 const lost = (): never => {
   throw new Error("connection lost");
 };
@@ -34,7 +34,7 @@ describe("a round of channel keys", () => {
   let world: KeyWorld;
   let members: StoringMember[];
   let first: StoringMember;
-  const refused = (some: readonly KeyMember[] = members): Promise<number[]> => Promise.all(some.map(world.refusedBy));
+  const refused = (some: readonly StoringMember[] = members): number[] => some.map(world.refusedBy);
 
   beforeEach(async () => {
     world = await keyWorld();
@@ -48,35 +48,29 @@ describe("a round of channel keys", () => {
     await world.round(members);
     await world.addBatch();
     await world.round(members);
-    expect(await refused()).to.deep.equal([0, 0, 0, 0]);
+    expect(refused()).to.deep.equal([0, 0, 0, 0]);
     expect(postsTo(first)).to.have.length(2);
     const restarted = await world.member(first.account);
     expect((await world.round([restarted], { sealer: undefined as never })).map(missingOf)).to.deep.equal([0, 0]);
     expect(restarted.requests).to.have.length(1);
   });
 
-  for (const isOutdated of [false, true]) {
-    it(`sends ${isOutdated ? "an outdated" : "a"} member what a restore or the loss of its folder took`, async () => {
-      const [backup, attempts] = [await scratchFolder(), new Map()];
-      const member = await world.member(first.account, { isOutdated });
-      await world.addBatch();
-      await world.round([member], COMMAND);
-      await cp(member.folder, backup, { recursive: true });
-      await world.addBatch();
-      for (const [folder, messages] of [
-        [member.folder, 1],
-        [backup, 1],
-        [await scratchFolder(), 2],
-      ] as const) {
-        const again = await world.member(first.account, { folder, isOutdated });
-        for (let i = 0; i < 2; i++) {
-          const reported = (await world.round([again], { attempts })).filter((one) => missingOf(one) > 0);
-          if (isOutdated) await world.round([again], { ...COMMAND, batches: reported.map(({ keyed }) => keyed) });
-        }
-        expect([await world.refusedBy(again), postsTo(again).length]).to.deep.equal([0, messages]);
-      }
-    });
-  }
+  it("sends a member what a restore or the loss of its folder took", async () => {
+    const [backup, attempts] = [await scratchFolder(), new Map()];
+    await world.addBatch();
+    await world.round([first]);
+    await cp(first.folder, backup, { recursive: true });
+    await world.addBatch();
+    for (const [folder, messages] of [
+      [first.folder, 1],
+      [backup, 1],
+      [await scratchFolder(), 2],
+    ] as const) {
+      const again = await world.member(first.account, { folder });
+      for (let i = 0; i < 2; i++) await world.round([again], { attempts });
+      expect([world.refusedBy(again), postsTo(again).length]).to.deep.equal([0, messages]);
+    }
+  });
 
   it("reports lost requests and invalid answers as missing keys, until a later round succeeds", async () => {
     await world.addBatch();
@@ -106,7 +100,7 @@ describe("a round of channel keys", () => {
     await world.round([liar], { attempts });
     expect(postsTo(first)).to.have.length(BATCHES_IN_A_ROUND);
     await world.round([liar], { attempts });
-    expect(await world.refusedBy(first)).to.equal(0);
+    expect(world.refusedBy(first)).to.equal(0);
     for (let i = 0; i < 18; i++) await world.round([liar], { attempts });
     expect(postsTo(first)).to.have.length(6 * world.batches.length);
   });
@@ -124,17 +118,12 @@ describe("a round of channel keys", () => {
 
   it("keeps or restores a member's own keys against a later message without a recipient", async () => {
     await world.addBatch();
-    const [outdated, liar] = [
-      await world.member(account(5), { isOutdated: true }),
-      await world.member(account(6), { isOutdated: true }),
-    ];
-    await world.round([first, outdated], COMMAND);
-    await world.round([liar], COMMAND);
-    const others = [first, members[1]!, outdated];
-    for (const other of others) await other.request(postsTo(liar)[0]!);
-    expect(await refused(others)).to.deep.equal([0, 2, 2]);
-    await world.round(others, COMMAND);
-    expect(await refused([...others, await world.member(account(2))])).to.deep.equal([0, 0, 0, 0]);
+    await world.round([first]);
+    const others = members.slice(0, 2);
+    for (const other of others) await world.storeUnaddressed(other, account(6));
+    expect(refused(others)).to.deep.equal([0, 2]);
+    await world.round(others);
+    expect(refused([...others, await world.member(account(2))])).to.deep.equal([0, 0, 0]);
   });
 
   it("sends a former registrar's keys only once the new one has released them, whatever f members say", async () => {
@@ -145,30 +134,28 @@ describe("a round of channel keys", () => {
     const liar = answering(first, "GET", () => encodeKeyCounts([{ base: batch.facts.base, all: 2, addressed: 2 }]));
     const [shortage] = shortagesOf(await world.round(members.with(0, liar as StoringMember), { wallet }), 3);
     expect(shortage?.remedy).to.contain("--withhold");
-    expect(await refused()).to.deep.equal([2, 2, 2, 2]);
+    expect(refused()).to.deep.equal([2, 2, 2, 2]);
     await release(batch, wallet.address);
     await world.round(members, { wallet });
-    expect(await refused()).to.deep.equal([0, 0, 0, 0]);
+    expect(refused()).to.deep.equal([0, 0, 0, 0]);
   });
 
   it("continues with a batch that an earlier version has sent to more than f members", async () => {
     const { batch } = await world.addBatch();
-    const outdated = await Promise.all([1, 2].map((number) => world.member(account(number), { isOutdated: true })));
-    await world.round(outdated, COMMAND);
+    for (const member of members.slice(0, 2)) await world.storeUnaddressed(member);
     await rm(batch.file("psk", `released-by-${world.wallet.address.toLowerCase()}`));
-    const mixed = [outdated[0]!, await world.member(account(2)), ...members.slice(2)];
-    await world.round(mixed);
-    expect(await refused(mixed)).to.deep.equal([0, 0, 0, 0]);
+    await world.round(members);
+    expect(refused([await world.member(first.account), ...members.slice(1)])).to.deep.equal([0, 0, 0, 0]);
   });
 
   it("needs the deliveries' own passphrase once for each new member", async () => {
     await world.addBatch({ devicePassphrase: "of the devices", accounts: [1, 2, 3].map(account) });
     expect(shortagesOf(await world.round(members), 3)[0]?.remedy).to.contain("--device-passphrase-file");
-    expect(await refused()).to.deep.equal([0, 0, 0, 2]);
+    expect(refused()).to.deep.equal([0, 0, 0, 2]);
     await world.round(members, { passphrases: ["another", "of the devices"] });
     const emptied = await world.member(account(4), { folder: await scratchFolder() });
     await world.round([emptied]);
-    expect(await refused([members[3]!, emptied])).to.deep.equal([0, 0]);
+    expect(refused([members[3]!, emptied])).to.deep.equal([0, 0]);
   });
 
   it("sends the rest once if a delivery was erased, and its key when it is back", async () => {
@@ -177,37 +164,29 @@ describe("a round of channel keys", () => {
     await rename(batch.file("devices", "0"), batch.file("away"));
     await world.round(members);
     expect(shortagesOf(await world.round(members), 3)[0]?.remedy).to.contain("Restore the deliveries");
-    expect([await refused(), postsTo(first).length]).to.deep.equal([[1, 1, 1, 1], 1]);
+    expect([refused(), postsTo(first).length]).to.deep.equal([[1, 1, 1, 1], 1]);
     await rename(batch.file("away"), batch.file("devices", "0"));
     await world.round(members);
-    expect(await refused()).to.deep.equal([0, 0, 0, 0]);
+    expect(refused()).to.deep.equal([0, 0, 0, 0]);
   });
 
-  it("signs no message without a recipient unasked, and names the command that does", async () => {
+  it("sends no keys to a member that poses as a version without key counts", async () => {
     await world.addBatch();
-    const outdated = await world.member(account(5), { isOutdated: true });
-    expect(shortagesOf(await world.round([outdated]), 1)[0]?.remedy).to.contain("Run `swarmkeep fleet keys batch-1`");
-    expect(postsTo(outdated)).to.deep.equal([]);
-  });
-
-  it("repairs on command the keys of an outdated member that the probe does not try", async () => {
-    const { batch } = await world.addBatch({ count: 3 });
-    const outdated = await world.member(account(5), { isOutdated: true });
-    const liar = await world.member(account(6), { isOutdated: true });
-    await world.round([outdated], COMMAND);
-    for (const position of ["0", "2"]) await rm(batch.file("devices", position), { recursive: true });
-    await world.round([liar], COMMAND);
-    await outdated.request(postsTo(liar)[0]!);
-    expect(await world.refusedBy(outdated)).to.equal(1);
-    await world.round([outdated], COMMAND);
-    expect(await world.refusedBy(outdated)).to.equal(0);
+    const posing = answering(first, "GET", () => {
+      throw new RemoteError("there is no such route", { status: 404, kind: "usage", code: "not-found", advice: "" });
+    });
+    const [shortage] = shortagesOf(await world.round([posing, ...members.slice(1)]), 3);
+    expect(shortage?.message).to.contain(`${first.account} was not checked (there is no such route)`);
+    expect(postsTo(first)).to.deep.equal([]);
+    const recipients = members.flatMap(postsTo).map(({ body }) => decodePreSharedKeys(body as Uint8Array).recipient);
+    expect(recipients).to.deep.equal([2, 3, 4].map((number) => getBytes(account(number))));
   });
 
   it("names damaged deliveries, sends the other keys, and does not call the batch blocked", async () => {
     const { batch } = await world.addBatch({ count: 5 });
     for (const position of ["1", "3"]) await writeFile(batch.file("devices", position, "psk.sealed"), "");
     const [shortage] = shortagesOf(await world.round(members), 3);
-    expect(await refused()).to.deep.equal([2, 2, 2, 2]);
+    expect(refused()).to.deep.equal([2, 2, 2, 2]);
     expect(shortage?.message).to.contain("devices/1, devices/3");
     expect(shortage?.blocksEnrolment).to.equal(false);
   });
@@ -219,12 +198,12 @@ describe("a round of channel keys", () => {
     await rename(batch.file("away"), batch.file("devices", "0"));
     const emptied = await world.member(first.account, { folder: await scratchFolder() });
     expect(shortagesOf(await world.round([emptied]), 1)[0]?.remedy).to.contain("--device-passphrase-file");
-    expect(await world.refusedBy(emptied)).to.equal(1);
+    expect(world.refusedBy(emptied)).to.equal(1);
   });
 
-  it("reports the earlier keys of an updated member as unconfirmed, not as blocking", async () => {
+  it("reports stored keys without a recipient as unconfirmed, not as blocking", async () => {
     await world.addBatch();
-    await world.round([await world.member(first.account, { isOutdated: true })], COMMAND);
+    await world.storeUnaddressed(first);
     const [shortage] = shortagesOf(await world.round([answering(await world.member(first.account), "POST", lost)]), 1);
     expect(shortage?.blocksEnrolment).to.equal(false);
     expect(shortage?.message).to.contain("has 2 unconfirmed");
@@ -234,7 +213,7 @@ describe("a round of channel keys", () => {
     const { batch } = await world.addBatch();
     await world.round(members.slice(1));
     await withhold(batch);
-    await world.round(members, COMMAND);
+    await world.round(members);
     expect(postsTo(first)).to.deep.equal([]);
   });
 

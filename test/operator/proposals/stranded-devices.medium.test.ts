@@ -60,10 +60,9 @@ describe("the warning before a re-key", () => {
     expect(await warning({ 3: paged, 4: paged })).not.to.contain("Not counted");
   });
 
-  it("says that the count is unknown if members are older or not ready", async () => {
-    expect(await warning({ 1: () => Promise.reject(notFound()) })).to.contain(
-      "may have no manifest key: 3 of 4 members have reported, and 1 of the others",
-    );
+  it("says that the count is unknown if more than f members fail or are not ready", async () => {
+    const failing = () => Promise.reject(notFound());
+    expect(await warning({ 1: failing, 2: failing })).to.contain("may have no manifest key: 2 of 4 members");
     expect(await warning({}, () => Promise.reject(new Error("copying")))).to.contain("0 of 4 members have reported");
   });
 });

@@ -24,7 +24,6 @@ import { refused } from "../../../src/base/statements/errors.js";
 import { quorumOf } from "../../../src/base/statements/quorum.js";
 import { decodeJoinToken, encodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
 import type { Validators } from "../../../src/ca/client/swarm-signature.js";
-import { encodeOwnCapabilities } from "../../../src/base/compat/peer.js";
 import { decodeEnrolmentCodes } from "../../../src/ca/core/enrolment-codes.js";
 import { hasSignedUses } from "../../../src/ca/core/first-boot.js";
 import { BATCH_SCOPES, decodeDevicePage, decodeDevicePages } from "../../../src/ca/core/names/device-page.js";
@@ -40,6 +39,8 @@ import { isBelowWholeGrant } from "../../../src/local/own-scopes.js";
 import { type DeviceOrder, placeFor } from "../../../src/local/single-fleet.js";
 import { BLANK } from "../../../src/registrar/audit/entries.js";
 import { AuditStore } from "../../../src/registrar/audit/store.js";
+import { giveCodes } from "../../../src/fleet/enrolment-code.js";
+import { openBatch } from "../../../src/registrar/batches.js";
 import { confirmBatchScopes } from "../../../src/registrar/batch-scopes.js";
 import { Connections } from "../../../src/registrar/connections.js";
 import { ONBOARD } from "../../../src/registrar/http/onboard-route.js";
@@ -70,23 +71,24 @@ describe("adding devices with join tokens", () => {
   let mesh: Mesh;
   let served: Served;
   let session: RegistrarSession;
-  let members: "working" | "updated" | "outdated" | "refusing to tighten" | "refusing codes";
+  let members: "working" | "of 0.7.0" | "refusing to tighten" | "refusing codes" | "refusing proofs";
   let uploads = 0;
   let lastUpload: Uint8Array;
   const givenScopes: string[] = [];
 
   const nonce = (): Promise<number> => mesh.registrar.getNonce();
 
-  async function answer({ path, method, body }: { path: string; method: string; body: Uint8Array }) {
+  const noRoute = (): Error => refused("not-found", "there is no such route", "Check the path.");
+
+  async function answer({ path, body }: { path: string; body: Uint8Array }) {
     if (path.startsWith(CA_PATH.tightenedFleets)) return { body: encodeCbor(members !== "refusing to tighten") };
-    if (method === "GET" && members === "outdated") return { body: encodeCbor([]) };
-    if (path === CA_PATH.abilities && members === "updated") return { body: encodeOwnCapabilities() };
-    if (path === CA_PATH.firstBootBatches) return { body: encodeCbor(null) };
-    if (path === CA_PATH.batchScopes && members !== "outdated") {
+    if (path === CA_PATH.firstBootBatches && members !== "refusing proofs") return { body: encodeCbor(null) };
+    if (path === CA_PATH.batchScopes && members !== "of 0.7.0") {
       givenScopes.push(...decodeDevicePages(body).map((page) => decodeDevicePage(page, BATCH_SCOPES).values.join("")));
       return { body: encodeCbor(null) };
     }
-    if (path !== CA_PATH.enrolmentCodes || members === "refusing codes") throw refused("stub", "not now", "Wait.");
+    if (path !== CA_PATH.enrolmentCodes) throw noRoute();
+    if (members === "refusing codes") throw refused("stub", "not now", "Wait.");
     uploads++;
     lastUpload = body;
     return { body: new Uint8Array() };
@@ -150,18 +152,32 @@ describe("adding devices with join tokens", () => {
     expect(await codeOf(onboard(session, requestOf("lamps", "L-3")))).to.equal("batch-missing");
   });
 
-  it("makes tokens with signed uses only if a quorum reports that it records them", async () => {
-    for (const state of ["working", "updated"] as const) {
-      members = state;
-      await onboard(session, requestOf("lamps-signed", state));
-      expect(decodeEnrolmentCodes(lastUpload).codes.map(hasSignedUses)).to.deep.equal([state === "updated"]);
-    }
+  it("gives tokens and first-boot codes signed uses, although the members report no ability", async () => {
+    const areSigned = (): boolean[] => decodeEnrolmentCodes(lastUpload).codes.map(hasSignedUses);
+    const { fleet } = await onboard(session, requestOf("lamps-signed", "SIGNED-1"));
+    expect(areSigned()).to.deep.equal([true]);
+    await provision(session, { batch: "signed", scope: "geo:u33", devices: [{}, {}], firstBoot: "agent" });
+    await register(session, { batch: "signed", fleet });
+    await session.connected(async ({ ledger, validators }) => {
+      const [batch, committee] = [await openBatch(session.registrar, "signed", {}), await validators()];
+      // No member can be reached for any question, but the uploads arrive.
+      const request = (one: { method: string; path: string; body: Uint8Array }) =>
+        one.method === "GET" ? Promise.reject(new Error("connection lost")) : answer(one);
+      const unreachable = { ...committee, client: () => ({ request }) } as unknown as Validators;
+      await giveCodes(ledger, unreachable, session.registrar.wallet, batch, { lifetimeSeconds: 600 });
+    });
+    expect(areSigned()).to.deep.equal([true, true]);
   });
 
-  it("registers nothing with outdated members, and issues no token before the fleet is tightened", async () => {
+  it("issues no token while members pose as a version that needs no proof of a first-boot batch", async () => {
+    const before = uploads;
+    members = "refusing proofs";
+    expect(await codeOf(onboard(session, requestOf("lamps-signed", "SIGNED-2")))).to.equal("too-few-validators");
+    expect(uploads).to.equal(before);
+  });
+
+  it("issues no token before the fleet is tightened", async () => {
     const [request, before] = [requestOf("gates", "G-1"), [await nonce(), uploads]];
-    members = "outdated";
-    expect([await codeOf(onboard(session, request)), await nonce()]).to.deep.equal(["members-outdated", before[0]]);
     members = "refusing to tighten";
     expect([await codeOf(onboard(session, request)), uploads]).to.deep.equal(["too-few-parts", before[1]]);
     members = "refusing codes";
@@ -509,7 +525,7 @@ describe("adding devices with join tokens", () => {
         return register(session, { batch, fleet });
       };
       const { base } = await append("east");
-      members = "outdated";
+      members = "of 0.7.0";
       expect((await append("west")).warnings.join()).to.contain("may be refused grp:port/cranes/west");
       const [east, west, confirmed] = ["grp:port/cranes/east", "grp:port/cranes/west", new Set<number>()];
       expect(scopesSent()).to.deep.equal([east]);
@@ -547,7 +563,7 @@ describe("adding devices with join tokens", () => {
 
     it("a registrar that founds a fleet around an earlier batch's scope confirms that scope", async () => {
       const grant = await granted("grp:dock");
-      members = "outdated";
+      members = "of 0.7.0";
       await provision(session, { batch: "dock", scope: "grp:dock/locks", devices: [{}], firstBoot: "agent" });
       expect((await register(session, { batch: "dock", terms: { grant, scopes: ["grp:dock"] } })).warnings).to.be.empty;
       members = "working";

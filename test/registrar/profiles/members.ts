@@ -1,6 +1,5 @@
 /** The part of stubbed validators that signs and stores fleets' settings, and stores cells. It checks nothing. */
 import { decodeCbor, encodeCbor } from "../../../src/base/encoding/cbor.js";
-import type { ClientRequest } from "../../../src/base/net/client.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { refused } from "../../../src/base/statements/errors.js";
 import {
@@ -31,8 +30,8 @@ export class ProfileMembers {
   readonly cells = new Map<number, string>();
   /** The uploads that the first member has accepted, and its questions about settings. */
   readonly steps: string[] = [];
-  /** An upload that all members refuse, or `outdated` for members without any capability. */
-  fault: "cells" | "record" | "outdated" | undefined;
+  /** An upload that all members refuse. */
+  fault: "cells" | "record" | undefined;
 
   constructor(separator: Uint8Array) {
     this.#separator = separator;
@@ -44,16 +43,11 @@ export class ProfileMembers {
   }
 
   /** Returns undefined for the requests that the other stubs answer. */
-  answer(
-    seat: number,
-    { path, method }: Pick<ClientRequest, "path" | "method">,
-    body: Uint8Array,
-  ): Uint8Array | undefined {
+  answer(seat: number, path: string, body: Uint8Array): Uint8Array | undefined {
     if (path.startsWith(`${CA_PATH.fleetSettings}/`)) {
       if (seat === 1) this.steps.push("question");
       return this.records.get(Number(path.split("/").at(-1))) ?? encodeCbor(null);
     }
-    if (method === "GET" && this.fault === "outdated") return encodeCbor(["tightened-fleets"]);
     if (path === CA_PATH.signSettings) {
       const partial = blstBls.sign(GROUP_SECRET, settingsDigest(this.#separator, decodeSettingsRequest(body)));
       return encodePartialAnswer({ seat, partial, evidence: new Uint8Array(64) });

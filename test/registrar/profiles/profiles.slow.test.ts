@@ -124,8 +124,6 @@ describe("the profile of a registrar's fleet", () => {
       const error = await errorOf(onboard(session, requestOf("refused", profile as never, devices as never)));
       expect(`${error.code} ${error.message} ${error.advice}`).to.contain(`${expected} `).and.contain(text);
     }
-    members.fault = "outdated";
-    expect(await codeOf(onboard(session, requestOf("refused", "client")))).to.equal("members-outdated");
     expect(await nonce()).to.equal(before);
   });
 

@@ -5,7 +5,6 @@ import { mock } from "node:test";
 import { getBytes } from "ethers";
 import { network } from "hardhat";
 
-import { REPORTED } from "../../../src/base/compat/capabilities.js";
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
 import type { ClientRequest } from "../../../src/base/net/client.js";
 import { writeAccountKeystore } from "../../../src/base/runtime/account-keystore.js";
@@ -54,11 +53,9 @@ export async function openWorld(parameters?: Parameters<typeof withFleet>[2]) {
 
   const profiles = new ProfileMembers(await session.connected(async ({ ledger }) => ledger.separator("fleets")));
 
-  async function request(seat: number, { path: route, method, body }: ClientRequest) {
-    const ofProfile = profiles.answer(seat, { path: route, method }, body as Uint8Array);
+  async function request(seat: number, { path: route, body }: ClientRequest) {
+    const ofProfile = profiles.answer(seat, route, body as Uint8Array);
     if (ofProfile !== undefined) return { body: ofProfile };
-    if (method === "GET" && !route.startsWith(CA_PATH.tightenedFleets))
-      return { body: encodeCbor(Object.keys(REPORTED)) };
     if (route !== CA_PATH.revoke) return { body: encodeCbor(route.startsWith(CA_PATH.tightenedFleets) || null) };
     const asked = decodeRevokeRequest(body as Uint8Array);
     if (asked.by !== "registrar" || asked.indexes.some((one) => unsigned.has(one)))

@@ -12,7 +12,6 @@ import { parseAddress } from "../../../ledger/address.js";
 import type { Grant } from "../../../ledger/projection.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
-import { TRANSFERS_SINCE } from "../../compat/warnings.js";
 import { meshNames } from "../../names/mesh-names.js";
 import { MAXIMUM_NUMBERS, grantsAndFleets, noGrant, numbersOf } from "../../../fleet/grants.js";
 import { expectGrantable, nameSpaceOfScope } from "../../../ca/core/names/name-grants.js";
@@ -239,7 +238,7 @@ async function whenFinal(transfer: () => Promise<Submitted>): Promise<Submitted>
     throw new SwarmkeepError(`the grants are replaced, but the fleets are not transferred yet: ${cause.message}`, {
       kind: "network",
       code: "transfer-pending",
-      advice: `Repeat this command when the new grants are final; it needs no new approvals. Validators before ${TRANSFERS_SINCE} need \`swarmkeep mesh transfer\` instead.`,
+      advice: "Repeat this command when the new grants are final; it needs no new approvals.",
       cause,
     });
   }

@@ -89,7 +89,7 @@ export const REVOCATION = new ProposalKind<"Revocation", RevocationFields, Revok
       });
     }
     if (isWithinLimits(devices)) {
-      // Older programs cannot approve version 2, so only a chain with the Amsterdam fork gets it.
+      // Only a chain with the Amsterdam fork needs the smaller parts of version 2.
       const hasSmallParts =
         rangesInParts(devices, WORDS_AT_ONCE).length > 1 && (await mostGas(ledger.endpoint)) !== MAXIMUM_GAS;
       return { devices, reason, expiry: expiryOf(options), ...(hasSmallParts && { hasSmallParts }) };

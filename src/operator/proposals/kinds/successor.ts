@@ -13,7 +13,6 @@ import {
   parseParameters,
   parametersAsJson,
 } from "../../../committee/client/parameters.js";
-import { EARLIER_DEVICE_MESSAGES } from "../../compat/warnings.js";
 import { describeOutage } from "../../mesh/outage-summary.js";
 import { lossesBy, parametersInForce, reviewSuccessor, wrongSuccessor } from "../../mesh/successor-review.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
@@ -137,7 +136,7 @@ async function changesBy(ledger: MeshLedger, successor: SuccessorProposal): Prom
     if (guardsMoves)
       return [
         "successor    another mesh, which is only announced: nothing moves there, and it is not checked",
-        EARLIER_DEVICE_MESSAGES,
+        "warning      it can stop contracts that were built with `DeviceMessages` of version 0.3.0",
       ];
     throw wrongSuccessor(nextAnchor, "it was not deployed for this mesh, and naming it could prevent every later move");
   }

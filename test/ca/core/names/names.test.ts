@@ -5,10 +5,8 @@ import * as fc from "fast-check";
 
 import { Refusal } from "../../../../src/base/encoding/refusal.js";
 import { checkedNameSpace, covers } from "../../../../src/base/encoding/x509/name-spaces.js";
-import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { endpointHosts } from "../../../../src/base/net/endpoint.js";
 import { isScope } from "../../../../src/base/statements/scope.js";
-import { expectRangesRead } from "../../../../src/operator/compat/name-support.js";
 import { changedNameSpaces } from "../../../../src/operator/names/permitting.js";
 import { readSerialTable } from "../../../../src/fleet/serial-numbers.js";
 import { SETTINGS } from "../../../../src/fleet/setting-kinds.js";
@@ -101,21 +99,6 @@ describe("name spaces", () => {
     expect(codeOfCall(() => changedNameSpaces(["a.test"], { withdraw: ["b.a.test"] }))).to.equal("domain-unknown");
     const permit = Array.from({ length: 25 }, (_, i) => `d${i}.test`);
     expect(codeOfCall(() => changedNameSpaces([], { permit }))).to.equal("too-many-domains");
-  });
-
-  it("refuses to permit an IP range while a validator may run a version that cannot read it", async () => {
-    const holder = (reason: Error) => ({
-      account: "0x01",
-      endpoint: "v:1",
-      isInOffice: false,
-      request: () => Promise.reject(reason),
-    });
-    const earlier = holder(new RemoteError("no route", { status: 404, kind: "usage", code: "not-found", advice: "" }));
-    const silent = holder(new Error("no connection"));
-    expect(await codeOf(expectRangesRead([earlier], ["a.test", "10.0.0.1/32"], false))).to.equal("done");
-    expect(await codeOf(expectRangesRead([earlier], ["10.0.0.0/8"], true))).to.equal("validators-outdated");
-    expect(await codeOf(expectRangesRead([silent], ["10.0.0.0/8"], false))).to.equal("validators-outdated");
-    expect(await codeOf(expectRangesRead([silent], ["10.0.0.0/8"], true))).to.equal("done");
   });
 
   it("certifies a validator's host only if the root CA has named it", () => {

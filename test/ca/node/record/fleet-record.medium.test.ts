@@ -204,19 +204,26 @@ describe("a registrar's record of certificates", () => {
     expect(await all(mesh.record().certificates({ since: NOW + 6 }))).to.have.length(1);
   });
 
-  it("lists a device's certificates as far as it can while members run an older version", async () => {
+  it("lists a certificate of which signers before 0.3.0 have stored only the serial", async () => {
     const mesh = await RecordMesh.found();
     await mesh.sign([1], 7);
     const claim = claimEntry({ index: 7, period: PERIOD, k: 0, digest: new Uint8Array(32) });
     await mesh.at(2).issued.listSerials([claim], RULES);
+    const { items } = await mesh.record().certificatesOf(7);
+    expect(items.map(({ serial, way }) => [serial, way])).to.deep.equal([[serialOf(7), "unknown"]]);
+  });
+
+  it("needs no fewer witnesses or answers if members pose as a version without a record", async () => {
+    const mesh = await RecordMesh.found();
+    await mesh.sign([1, 2], 7);
     mesh.at(4).answer = () => Promise.reject(notFound());
     const { items, missing } = await mesh.record().certificatesOf(7);
-    expect(items.map(({ serial, way }) => [serial, way])).to.deep.equal([[serialOf(7), "unknown"]]);
-    expect(missing.map(({ isOutdated }) => isOutdated)).to.deep.equal([true]);
+    expect(items.map(({ witnesses, isUnconfirmed }) => [witnesses, isUnconfirmed])).to.deep.equal([[2, true]]);
+    expect(missing).to.have.length(1);
     mesh.at(3).answer = down;
     expect(await codeOf(mesh.record().certificatesOf(7))).to.equal("record-unavailable");
     mesh.at(3).answer = mesh.at(4).answer;
-    expect(await codeOf(mesh.record().certificatesOf(7))).to.equal("members-outdated");
+    expect(await codeOf(mesh.record().certificatesOf(7))).to.equal("not-found");
   });
 
   it("has refusals with reason and remedy, which strangers neither displace nor fill", async () => {

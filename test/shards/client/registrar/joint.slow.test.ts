@@ -5,12 +5,9 @@ import { join } from "node:path";
 import { expect } from "chai";
 import type { Result } from "ethers";
 
-import { encodeCbor } from "../../../../src/base/encoding/cbor.js";
 import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { describeDeadline } from "../../../../src/base/statements/deadlines.js";
-import type { Validators } from "../../../../src/ca/client/swarm-signature.js";
-import { generateJointly } from "../../../../src/commands/shards/joint.js";
 import { type MeshLedger, blockTime } from "../../../../src/committee/client/ledger.js";
 import { readMeshState } from "../../../../src/committee/client/mesh-state.js";
 import type { LocalMesh } from "../../../../src/local/local-mesh.js";
@@ -36,7 +33,6 @@ import { shardStanding } from "../../../../src/shards/client/registrar/shard-sta
 import { ownerKeyText } from "../../../../src/shards/keys/owner-public-key.js";
 import { JOINT_DEADLINES } from "../../../../src/shards/ledger/joint-deadlines.js";
 import { ShardMapState } from "../../../../src/shards/ledger/shard-map-state.js";
-import type { CommandContext } from "../../../../src/terminal/command.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { PASSPHRASE } from "../../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../../cli/in-process.js";
@@ -84,7 +80,7 @@ describe("a registrar of joint shards", () => {
 
   it("posts a version without a master, and keeps its way and settings", async () => {
     const { stdout, stderr } = await run(`${JOINT} --fleet 1 --period 1h --turns 2`);
-    expect(stdout, stderr).to.match(/get no key until they are updated[^]*approve-shard-master \w{72} --fleet 1\n/);
+    expect(stdout, stderr).to.match(/approve-shard-master \w{72} --fleet 1\n/);
     const kept = { version: 2, joint: true, owner: OWNER, periodSeconds: 3_600, turns: 2, oneTimeKeys: 8 };
     expect(await shards("generate --one-time-keys 8")).to.include(kept);
     expect(await shards("check")).to.include(kept);
@@ -111,21 +107,6 @@ describe("a registrar of joint shards", () => {
     ] as const)
       expect(await shards(line), line).to.equal(code);
     expect(await alert()).to.equal("not-joint");
-  });
-
-  it("posts nothing while no quorum of members knows joint shards", async () => {
-    const outdated = {
-      members: [1, 2, 3, 4].map((seat) => ({ seat })),
-      quorum: { n: 4, t: 3 },
-      client: ({ seat = 0 }) => ({ request: async () => ({ body: encodeCbor(seat > 2 ? [] : ["joint-shards"]) }) }),
-    } as unknown as Validators;
-    const turn = generatorTurns(session.registrar, await masterFor(session.registrar, 1, true), 1);
-    const generating = turn((generator) =>
-      generateJointly({} as CommandContext, generator, undefined, ORDER, (_ledger, work) => work(outdated)),
-    );
-    expect(await codeOf(generating)).to.equal("members-outdated");
-    expect(await generating.catch(String)).to.contain("seats: 3, 4");
-    expect(await world.mesh.shards.latestVersion(1, 0)).to.equal(0n);
   });
 
   it("inherits no owner or setting that its folder did not choose", async () => {

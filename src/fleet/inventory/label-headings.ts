@@ -1,6 +1,6 @@
-/** Inventories from before 0.8.0 have no headings for their serial numbers, MAC addresses and names. */
-import { CERTAIN, certaintyOf } from "../inventory/headings.js";
-import { LABELS } from "../inventory/labels.js";
+/** Reads inventories that versions before 0.8.0 stored: they have no headings for their serial numbers, MAC addresses and names. */
+import { CERTAIN, certaintyOf } from "./headings.js";
+import { LABELS } from "./labels.js";
 import { type DeviceCells, hasColumn } from "../device-columns.js";
 
 /**

@@ -1,6 +1,6 @@
-/** Merges the reports of signers that ran a version before 0.3.0, which have only the serial of a certificate. */
-import { type Entry, isMark, serialOf } from "../../ca/record/entries.js";
-import { type Report, countsOf } from "../../ca/record/merging.js";
+/** Reads the record entries that signers before 0.3.0 stored, which have only the serial of a certificate. */
+import { type Entry, isMark, serialOf } from "../ca/record/entries.js";
+import { type Report, countsOf } from "../ca/record/merging.js";
 
 /** Returns for each serial the number of members that report it without details. */
 export function bareSerialCounts(reports: readonly Report[]): ReadonlyMap<string, number> {
