@@ -9,11 +9,14 @@ import { foreignGroupOf } from "../ca/core/foreign-groups.js";
 import { BATCH_SCOPES } from "../ca/core/names/device-page.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { readMeshState } from "../committee/client/mesh-state.js";
+import { type Feature, askVersions, membersOutdated } from "../committee/core/member-version.js";
 import type { Projection } from "../ledger/projection.js";
 import type { BatchFacts } from "./batch-folder.js";
 import { givePages } from "./device-pages.js";
 import { knownBatches } from "./inventory/known-batches.js";
 import { type RegistrarFolder, batchesFolder } from "./registrar-folder.js";
+
+const FEATURE: Feature = { purpose: "to store the scopes of batches", since: "0.8.0" };
 
 /** Batches of one fleet. */
 export interface ScopedBatches {
@@ -28,7 +31,8 @@ export const hasNarrowerScope = ({ batches, fleetScopes }: ScopedBatches): boole
 
 /**
  * Sends the scopes of batches. The caller holds the folder's lock.
- * @returns a warning if the validators need a scope already, and have not taken it
+ * @returns a warning if the validators need a scope already, and have not taken it. It names the members that are
+ *   too old to take it
  */
 export async function giveBatchScopes(
   ledger: MeshLedger,
@@ -45,9 +49,9 @@ export async function giveBatchScopes(
     const { projection } = await readMeshState(ledger);
     const first = batches.find(({ scope }) => isForeign(scope, fleetScopes, projection));
     if (first === undefined) return [];
-    return [
-      `devices from ${first.base} on may be refused ${first.scope} until \`swarmkeep fleet run\` has sent it: ${error.message}`,
-    ];
+    const warning = `devices from ${first.base} on may be refused ${first.scope} until \`swarmkeep fleet run\` has sent it: ${error.message}`;
+    const outdated = membersOutdated(FEATURE, await committee().then(askVersions, () => []));
+    return [outdated === undefined ? warning : `${warning}; ${outdated.message}. ${outdated.advice}`];
   }
 }
 

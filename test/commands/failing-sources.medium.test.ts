@@ -97,7 +97,7 @@ describe("reports of health while a source fails", () => {
       throw new LedgerError("timeout", "the ledger does not answer", {});
     };
     const ledger = new Proxy({}, { get }) as MeshLedger;
-    const signing = { signing: { canSign: true } } as MeshStatus;
+    const signing = { signing: { canSign: true }, members: [] as unknown } as MeshStatus;
     expectChecked(signing, [{}]);
     for (const part of [await deadlineStatus(ledger, []), await leftOutStatus(ledger)]) {
       expect(part.lines.join()).to.contain("unknown");

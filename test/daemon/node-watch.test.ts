@@ -14,7 +14,7 @@ import { idleSecondsOf, watchNodes } from "../../src/daemon/node-watch.js";
 import { reportState } from "../../src/daemon/state-metrics.js";
 import { type MeshStatus, expectSigning } from "../../src/operator/mesh/mesh-status.js";
 import { type Reply, ledgerNodesOf } from "../../src/operator/mesh/signing-check.js";
-import type { Term } from "../../src/operator/mesh/term.js";
+import type { Term } from "../../src/operator/mesh/signing-check.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { consortium } from "../chain/sites.js";
 import { assembledValidator } from "./assembled-validator.js";
@@ -118,7 +118,7 @@ describe("a validator beside a ledger node", () => {
     });
     expect(nodeFindings({ ledgerNodes: HALTED, mayFail: -3 })[0]?.level).to.equal("problem");
     const check = (ledgerNodes: NodeCount) => () =>
-      expectSigning({ signing: { canSign: true }, ledgerNodes } as MeshStatus);
+      expectSigning({ signing: { canSign: true }, members: [] as unknown, ledgerNodes } as MeshStatus);
     expect(check(WEST_OFF)).not.to.throw();
     expect(check(HALTED)).to.throw('the ledger has halted, and needs the votes of 3 of its 4 nodes; missing: "west"');
   });

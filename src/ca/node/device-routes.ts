@@ -8,7 +8,7 @@ import { AHEAD } from "../core/ahead.js";
 import { PATH, encodePartialAnswer, encodeStatus } from "../../committee/core/api.js";
 import { encodeStatusReport } from "../../committee/core/condition.js";
 import { operatorHeaders, missingHeaders } from "../../committee/core/operator-name.js";
-import { versionHeaders } from "../../committee/core/compat/member-version.js";
+import { versionHeaders } from "../../committee/core/member-version.js";
 import { packageVersion } from "../../base/runtime/version.js";
 import { CA_PATH } from "../core/paths.js";
 import { COSE_ALG } from "../../base/statements/cose.js";

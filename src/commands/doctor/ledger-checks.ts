@@ -34,7 +34,7 @@ import type { Examined } from "./folder-checks.js";
 import { checkBudgets } from "./grant-budgets.js";
 import { checkAuthorship, checkLeftOut, checkRootKey } from "./root-checks.js";
 import { checkShards } from "./shard-checks.js";
-import { SYNCHRONISE, checkBundle, clockFinding, reportsOf } from "./swarm-checks.js";
+import { SYNCHRONISE, checkBundle, clockFinding, reportsOf, tooOldFindings } from "./swarm-checks.js";
 import { checkFleetScopes } from "./fleet-scopes.js";
 import { checkFleetProfiles } from "./fleet-profiles.js";
 import { checkTightenedFleets } from "./tightened-fleets.js";
@@ -82,7 +82,7 @@ export async function checkLedger(
       if (status.recovery !== undefined)
         ofMesh.push(warning("recovery", status.recovery.message, status.recovery.remedy));
       if (status.keysStolen === true) ofMesh.push(failure("signing", keysDisabled()));
-      ofMesh.push(...(await checkSwarm(ledger, status)), ...nodeFindings(status));
+      ofMesh.push(...(await checkSwarm(ledger, status)), ...tooOldFindings(status.members), ...nodeFindings(status));
       ofMesh.push(...(await attempt("certificate", () => checkLeftOut(ledger))));
       for (const { path } of folders.filter(({ role }) => role === "operator")) {
         ofMesh.push(...(await attempt("certificate", () => checkAuthorship(ledger, path))));
@@ -150,7 +150,7 @@ async function checkSwarm(ledger: MeshLedger, { members, office, signing }: Mesh
     ];
   }
   const answering = members.filter(({ answers }) => answers === true).map(({ endpoint }) => endpoint);
-  const away = members.filter((one) => one.seat !== undefined && one.problem !== undefined);
+  const away = members.filter((one) => one.seat !== undefined && one.problem !== undefined && !one.tooOld);
   const count = `${signing.ready} validators are ready to sign, and ${signing.needed} are needed`;
   const text = `${count}; not ready: ${away.map((one) => `${memberNamed(one)} ${one.condition ? describeCondition(one.condition) : one.problem}`).join("; ")}`;
   const remedy =
@@ -159,7 +159,7 @@ async function checkSwarm(ledger: MeshLedger, { members, office, signing }: Mesh
     signing.canSign && away.length === 0
       ? ok("signing", count)
       : (signing.canSign ? warning : problem)("signing", away.length === 0 ? count : text, remedy),
-    ...[clockFinding([...(await reportsOf(answering)).values()].map(({ ahead }) => ahead)) ?? []].flat(),
+    ...[clockFinding([...(await reportsOf(answering)).reports.values()].map(({ ahead }) => ahead)) ?? []].flat(),
   ];
   if (!office.certified) {
     return [

@@ -18,7 +18,7 @@ import { nowSeconds } from "../shared/trust.js";
 import { type Check, type Finding, attempt, expiry, ok, problem, warning } from "./finding.js";
 import { conditionFinding } from "./condition-finding.js";
 import type { Examined } from "./folder-checks.js";
-import { SYNCHRONISE, checkDevice, reportsOf } from "./swarm-checks.js";
+import { SYNCHRONISE, checkDevice, reportsOf, tooOldFindings } from "./swarm-checks.js";
 
 export const NOT_RUNNING = "no process uses the folder";
 const TIMEOUT_MILLISECONDS = 10_000;
@@ -93,9 +93,11 @@ async function checkValidator(path: string, isRunning: boolean): Promise<readonl
   ).readSettings(path);
   if (!isRunning) return [];
   if (!sidePort) {
-    const report = (await reportsOf([endpoint])).get(endpoint);
+    const { reports, versions } = await reportsOf([endpoint]);
+    const [report, tooOld] = [reports.get(endpoint), tooOldFindings(versions)];
+    if (report === undefined && tooOld.length > 0) return tooOld;
     if (report === undefined) return [unanswered(`the validator does not answer at ${endpoint}`)];
-    return report.condition === undefined ? [] : [conditionFinding(report.condition)];
+    return [conditionFinding(report.condition)];
   }
   const limits = { maximumBytes: 65_536, milliseconds: TIMEOUT_MILLISECONDS };
   try {

@@ -1,6 +1,7 @@
 /** Checks that query validators instead of the ledger, since devices have no ledger access. */
 import { join } from "node:path";
 
+import { answerFrom } from "../../base/net/unverified.js";
 import { readIfPresent } from "../../base/runtime/atomic-file.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { ifValid } from "../../ca/client/roots/ledger-roots.js";
@@ -19,19 +20,27 @@ import { checkNotRevoked, decodeDrlProof } from "../../ca/core/drl.js";
 import { HeadMemory } from "../../ca/core/head-memory.js";
 import { WHOLE_BUNDLE } from "../../ca/core/paths.js";
 import {
+  MAXIMUM_REPORT_BYTES,
   REPORT_PATH,
   type StatusReport,
   decodeStatusReport,
   describeCondition,
   isWell,
 } from "../../committee/core/condition.js";
+import {
+  type MemberVersion,
+  OLDEST_PEER,
+  membersOutdated,
+  predates,
+  reportedVersion,
+} from "../../committee/core/member-version.js";
 import type { DeviceKey } from "../../base/encoding/cose-key.js";
 import { choicesIn, placeOfKey } from "../../device/machine/key-place.js";
 import { findInTpm } from "../../device/machine/tpm-keystore.js";
 import { listingReason } from "../device/listing-reason.js";
 import { loadChecks } from "../../device/open.js";
 import { fetchFromAny, nowSeconds } from "../shared/trust.js";
-import { type Finding, attempt, expiry, ok, problem, warning, timeLeft } from "./finding.js";
+import { type Finding, attempt, expiry, failure, ok, problem, warning, timeLeft } from "./finding.js";
 import { firstFailure } from "../../ca/core/time-left.js";
 import { splitList } from "../../ca/core/x509/list-changes.js";
 import { storedCrl } from "../../device/revocation/stored-crl.js";
@@ -41,21 +50,39 @@ export const SYNCHRONISE = "Synchronise this machine's clock with NTP: timedatec
 /** `ahead` has the seconds by which this clock is ahead of the validator's. */
 type Reports = ReadonlyMap<string, StatusReport & { readonly ahead: number }>;
 
-/** Returns each responding validator's status report. The servers are not authenticated; this is only for diagnosis. */
-export async function reportsOf(endpoints: readonly string[]): Promise<Reports> {
+/**
+ * Returns each responding validator's version, and its status report if that is readable. The servers are not
+ * authenticated; this is only for diagnosis.
+ */
+export async function reportsOf(
+  endpoints: readonly string[],
+): Promise<{ readonly reports: Reports; readonly versions: readonly MemberVersion[] }> {
+  const request = { path: REPORT_PATH, maximumAnswerBytes: MAXIMUM_REPORT_BYTES, isPatient: true };
   const asked = endpoints.map((endpoint) =>
-    fetchFromAny([endpoint], REPORT_PATH, decodeStatusReport).then(
-      (report) => [[endpoint, { ...report, ahead: nowSeconds() - report.time }] as const],
+    answerFrom(endpoint, request).then(
+      ({ body, headers }) => {
+        const report = ifValid(() => decodeStatusReport(body));
+        const timed = report && { ...report, ahead: nowSeconds() - report.time };
+        return [{ endpoint, version: reportedVersion(headers), report: timed }];
+      },
       () => [],
     ),
   );
-  return new Map((await Promise.all(asked)).flat());
+  const answers = (await Promise.all(asked)).flat();
+  const reports = new Map(answers.flatMap(({ endpoint, report }) => (report ? [[endpoint, report] as const] : [])));
+  return { reports, versions: answers };
+}
+
+/** Names the validators that are too old, in the words of `mesh status`. */
+export function tooOldFindings(members: readonly MemberVersion[]): Finding[] {
+  const error = membersOutdated(OLDEST_PEER, members);
+  return error === undefined ? [] : [{ ...failure("upgrade", error), level: "warning" }];
 }
 
 /** Names the validators that answer, but do not sign. */
 function signingFindings(reports: Reports, needed: number): Finding[] {
   const faults = [...reports].flatMap(([endpoint, { condition }]) =>
-    condition === undefined || isWell(condition) ? [] : `${endpoint} ${describeCondition(condition)}`,
+    isWell(condition) ? [] : `${endpoint} ${describeCondition(condition)}`,
   );
   const remedy = "If this persists, ask the mesh's operators to run `swarmkeep doctor`.";
   const finding = reports.size - faults.length < needed ? problem : warning;
@@ -125,11 +152,15 @@ export async function checkDevice(path: string): Promise<Finding[]> {
   }
   const members = trust?.committee?.members.map(({ endpoint }) => endpoint);
   const endpoints = (members ?? provisioning.validators).filter((endpoint) => endpoint !== "");
-  const reports = await reportsOf(endpoints);
+  const { reports, versions } = await reportsOf(endpoints);
   const needed = members === undefined ? 1 : quorumOf(members.length).t;
-  findings.push(reachFinding(endpoints, [...reports.keys()], needed), ...signingFindings(reports, needed));
+  const answering = versions.flatMap(({ endpoint, version }) =>
+    reports.has(endpoint) || predates(version, OLDEST_PEER) ? endpoint : [],
+  );
+  findings.push(reachFinding(endpoints, answering, needed), ...signingFindings(reports, needed));
+  findings.push(...tooOldFindings(versions));
   findings.push(...[clockFinding([...reports.values()].map(({ ahead }) => ahead)) ?? []].flat());
-  const isSigning = [...reports.values()].filter(({ condition }) => !condition || isWell(condition)).length >= needed;
+  const isSigning = [...reports.values()].filter(({ condition }) => isWell(condition)).length >= needed;
   if (certificate !== undefined)
     findings.push(...(await attempt("time-left", () => ownTimeLeft(path, certificate, isSigning))));
   if (trust === undefined || reports.size === 0) return findings;

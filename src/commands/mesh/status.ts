@@ -39,7 +39,7 @@ export function registerStatus(group: Command): void {
     .option("--mesh <file>", "mesh.json; by default that of the data folder")
     .option(
       "--check",
-      "exit with a failure if too few validators are ready to sign, a consortium's ledger has halted, or a part of the status is unknown",
+      "exit with a failure if too few validators are ready to sign and new enough, a consortium's ledger has halted, or a part of the status is unknown",
     )
     .option("--wait <time>", "exit with a failure if the ledger and the validators have not answered by then")
     .action(action(status));

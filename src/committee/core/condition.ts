@@ -6,7 +6,6 @@ import { type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor
 import { type Reader, boolean, nullable, text, tuple } from "../../base/encoding/reader.js";
 import { visibleText } from "../../base/statements/text.js";
 import { PATH, type Status, readStatus, statusItems } from "./api.js";
-import { bareStatusIn } from "./compat/bare-status.js";
 import { type NodeCount, nodeCountItems, readNodeCount } from "./margin.js";
 
 const STATES = ["signs", "waits", "refuses", "unreachable"] as const;
@@ -88,8 +87,7 @@ export const REPORT_PATH = `${PATH.status}?condition=1&nodes=1`;
 export const MAXIMUM_REPORT_BYTES = 12_288;
 
 export interface StatusReport extends Status {
-  /** Missing if the validator lacks the capability `condition`. */
-  readonly condition?: OwnCondition;
+  readonly condition: OwnCondition;
   /** Missing unless the validator runs beside a node of a consortium's ledger. */
   readonly nodes?: NodeCount | undefined;
 }
@@ -113,9 +111,9 @@ export function encodeStatusReport(status: Status, condition: OwnCondition, node
 /** Decodes a CBOR-encoded `StatusReport`. @throws Refusal `malformed` */
 export function decodeStatusReport(encoded: Uint8Array): StatusReport {
   const value = decodeCbor(encoded, "status", { maximumLength: MAXIMUM_REPORT_BYTES, maximumDepth: 4 });
-  const bare = bareStatusIn(value);
-  if (bare !== undefined) return bare;
-  const [first, second, nodes] = value as readonly [CborValue, CborValue, CborValue?];
-  const { status, condition } = readReport([first, second], "report");
+  // The votes are an optional third item.
+  const items = Array.isArray(value) && value.length === 3 ? (value as readonly CborValue[]) : undefined;
+  const { status, condition } = readReport(items?.slice(0, 2) ?? value, "report");
+  const nodes = items?.[2];
   return { ...status, condition, ...(nodes !== undefined && { nodes: readNodeCount(nodes, "report.nodes") }) };
 }

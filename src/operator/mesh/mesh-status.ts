@@ -13,6 +13,7 @@ import { quotedText } from "../../base/statements/text.js";
 import { describeCondition } from "../../committee/core/condition.js";
 import { meshDissolved } from "../../committee/core/disabled-keys.js";
 import { describeNodes, expectVotes, marginOf } from "../../committee/core/margin.js";
+import { OLDEST_PEER, membersOutdated, predates } from "../../committee/core/member-version.js";
 import { keyStanding } from "../../committee/client/key-standing.js";
 import { type MeshLedger, VALIDATOR_STATES, blockTime, rootNumber } from "../../committee/client/ledger.js";
 import { operatorOf } from "./genesis.js";
@@ -75,14 +76,7 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
       };
     }),
   );
-  const term = {
-    generation: Number(office.generation),
-    epoch: Number(office.epoch),
-    committee: [...office.committee],
-    headSeconds: Number(parameters.headSeconds),
-    headLifetimeSeconds: Number(parameters.headLifetimeSeconds),
-    finalityBlocks: Number(parameters.finalityBlocks),
-  };
+  const term = { committee: [...office.committee] };
   const expected = entries.filter(({ account, state }) => state === "active" || term.committee.includes(account));
   // Read nothing after the replies: they would grow old behind a slow ledger.
   const reading = Promise.all([
@@ -114,6 +108,14 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
   const headNumbers = ofMembers.map(({ headNumber }) => headNumber);
   const ends = ofMembers.map(({ servedEnd }) => servedEnd);
   const { f } = quorumOf(term.committee.length || seats.n);
+  const tooOld = membersOutdated(
+    OLDEST_PEER,
+    entries.map(({ account, endpoint: address }) => ({
+      seat: seatOf(office.committee, account),
+      endpoint: address,
+      version: replies.get(account)?.version,
+    })),
+  );
   return {
     meshId: toHex0x(mesh.meshId),
     chainId: mesh.chainId,
@@ -165,7 +167,8 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
     members: rated.map(
       ({ account, operator, state, stake, endpoint: address, scope, quality, score, weight, balance }) => {
         const reply = replies.get(account);
-        const presence: Partial<Presence> = reply === undefined ? {} : presenceOf(account, reply, term);
+        const presence: Partial<Presence> = reply === undefined ? {} : presenceOf(reply);
+        const condition = reply && conditionBy(reply);
         const { daysLeft, warning } = fundsOf(balance, gasPrice, gas);
         return {
           account,
@@ -177,10 +180,12 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
           /** Whether the validator responded; undefined if it was not contacted. */
           answers: presence.answers,
           problem: presence.problem,
-          /** The state and cause that the validator reports, as in its `/health`; undefined if it was not contacted. */
-          condition: reply && { ...conditionBy(reply, term, term.committee.includes(account)) },
+          /** The state and cause that the validator reports, as in its `/health`; undefined without a readable report. */
+          condition: condition && { ...condition },
           /** Version of Swarmkeep by its own report (`reportedVersion`); undefined without an answer. */
-          version: reply === undefined || "failure" in reply ? undefined : reply.version,
+          version: reply?.version,
+          /** True if that version is too old to work with this one. */
+          tooOld: predates(reply?.version, OLDEST_PEER) || undefined,
           stake,
           endpoint: address,
           scope,
@@ -196,13 +201,15 @@ export async function meshStatus(ledger: MeshLedger, names: readonly string[] = 
         };
       },
     ),
+    /** Names the validators that are too old, and the way to upgrade them; undefined if there are none. */
+    tooOld: tooOld && { message: tooOld.message, remedy: tooOld.advice },
     head: posted,
     /** The newest head, which may not be posted. */
     newestHead: newestKnownHead(posted, headNumbers, {
       f,
       start: Number(start),
       tickSeconds: Number(parameters.tickSeconds),
-      headLifetimeSeconds: term.headLifetimeSeconds,
+      headLifetimeSeconds: Number(parameters.headLifetimeSeconds),
     }),
     /** The first end among the lists and chains that the members serve. */
     servedEnd: agreedEnd(f, ends),
@@ -255,12 +262,25 @@ function describeSigning({ signing: { canSign, ready, needed }, mayFail, ledgerN
 }
 
 /**
+ * Counts a member that is too old as faulty, even if it reports that it signs.
+ * @throws SwarmkeepError `members-outdated` if such members are the reason why too few are ready
+ */
+function expectEnoughUpgraded({ members, signing: { ready, needed } }: MeshStatus): void {
+  const old = members.filter(({ seat, tooOld }) => seat !== undefined && tooOld === true);
+  const counted = old.filter(({ condition }) => condition?.state === "signs" || condition?.cause === "quorum");
+  const others = ready - counted.length;
+  const error = membersOutdated(OLDEST_PEER, old);
+  if (error !== undefined && others < needed && others + old.length >= needed) throw error;
+}
+
+/**
  * Throws unless enough members are ready to sign, and a consortium's ledger makes blocks.
- * @throws SwarmkeepError `cannot-sign`, `ledger-halted`, `mesh-dissolved`
+ * @throws SwarmkeepError `cannot-sign`, `ledger-halted`, `members-outdated`, `mesh-dissolved`
  */
 export function expectSigning(status: MeshStatus): void {
   const { signing, members, dissolved, ledgerNodes } = status;
   if (dissolved !== undefined) throw meshDissolved();
+  expectEnoughUpgraded(status);
   if (signing.canSign) return expectVotes(ledgerNodes);
   const away = members.filter(
     ({ seat, problem, condition }) => seat !== undefined && problem !== undefined && condition?.cause !== "quorum",
@@ -287,7 +307,8 @@ function describeMember(member: MeshStatus["members"][number], quality = ""): st
   const fault = member.condition?.state === "waits" ? "WAITING" : "FAULTY";
   // No validator of a dissolved mesh signs. Its state shows whether it has exited.
   const isFine = problem === undefined || member.condition?.cause === "dissolved";
-  const condition = isFine ? state : answers === true ? fault : "DOWN";
+  const health = isFine ? state : answers === true ? fault : "DOWN";
+  const condition = member.tooOld === true ? "TOO OLD" : health;
   const rating = `quality ${quality} reputation ${String(reputation).padEnd(2)}`;
   const version = `version ${(member.version ?? "unknown").padEnd(7)}`;
   const why = member.condition === undefined ? "" : ` ${describeCondition(member.condition)}`;
@@ -337,7 +358,7 @@ export function describeStatus(
   issuer: readonly string[] = [],
   timeLeft?: string,
 ): string {
-  const { office, members, signing, recovery } = status;
+  const { office, members, signing, recovery, tooOld } = status;
   const { n, t, f } = quorumOf(office?.seats ?? status.quorum.seats);
   const keys =
     office === undefined
@@ -376,6 +397,7 @@ export function describeStatus(
         : `${formatEther(status.rewards.unallotted)} in the pool, ${formatEther(status.rewards.owed)} to claim`
     }`,
     ...members.map((member, i) => describeMember(member, qualities[i])),
+    ...(tooOld === undefined ? [] : [`too old      WARNING: ${tooOld.message}`, `             ${tooOld.remedy}`]),
     ...describeFunds(members),
     ...Object.entries(status.parameters).map(([name, value]) => `parameter    ${name} ${value}`),
   ];

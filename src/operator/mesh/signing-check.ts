@@ -18,11 +18,9 @@ import {
   isOfHandover,
   isWell,
 } from "../../committee/core/condition.js";
-import { reportedVersion } from "../../committee/core/compat/member-version.js";
+import { OLDEST_PEER, predates, reportedVersion } from "../../committee/core/member-version.js";
 import { type NodeCount, agreedCount } from "../../committee/core/margin.js";
 import { type NamedMember, reportedOperator, reportedMissing } from "../../committee/core/operator-name.js";
-import { inferredCondition } from "../compat/inferred-condition.js";
-import type { Term } from "./term.js";
 import { END_HEADER, type ServedEnd, parseServedEnd } from "../../ca/core/served-end.js";
 import { operatorOf } from "./genesis.js";
 
@@ -42,6 +40,12 @@ export interface Registration {
   readonly tlsPin: string;
 }
 
+/** The committee in office at the newest block. */
+export interface Term {
+  /** The members' accounts in seat order, with the zero address for an empty seat. */
+  readonly committee: readonly string[];
+}
+
 /** The status, version and unverified operator of a validator, or why it gave none. */
 export type Reply =
   | (StatusReport & {
@@ -50,7 +54,11 @@ export type Reply =
       readonly missingNames?: readonly string[];
       readonly servedEnd?: ServedEnd;
     })
-  | { readonly failure: string };
+  | {
+      readonly failure: string;
+      /** Set if the validator has answered, but is so old that its status cannot be read. */
+      readonly version?: string;
+    };
 
 /**
  * Requests the status of up to `MOST_ASKED` validators. A silent one takes long, so the others are asked again meanwhile.
@@ -112,8 +120,8 @@ export async function missingForQuorum(
     if ("failure" in reply) return;
     for (const name of namesIn(reply)) names.set(operatorOf(name), name);
     const { condition } = reply;
-    if (condition?.cause === "quorum") waiting.add(member);
-    else if (condition === undefined || isWell(condition) || isOfHandover(condition)) ready.add(member);
+    if (condition.cause === "quorum") waiting.add(member);
+    else if (isWell(condition) || isOfHandover(condition)) ready.add(member);
     if (ready.size >= needed) enough.abort();
   }
   await Promise.all(members.map(ask));
@@ -128,20 +136,24 @@ export async function missingForQuorum(
 }
 
 async function replyOf({ endpoint, tlsPin }: Registration, signal: AbortSignal): Promise<Reply> {
+  let version: string | undefined;
   try {
     const client = createClient({ endpoint: parseEndpoint(endpoint), trust: { kind: "pin", pin: fromHex0x(tlsPin) } });
     const request = { method: "GET", path: REPORT_PATH, timeoutMilliseconds: TIMEOUT_MILLISECONDS, signal } as const;
     const { body, headers } = await client.request(request).finally(() => client.close());
+    version = reportedVersion(headers);
     const [operatorName, missingNames] = [reportedOperator(headers), reportedMissing(headers)];
     const servedEnd = parseServedEnd(headers?.[END_HEADER]);
     return {
       ...decodeStatusReport(body),
-      version: reportedVersion(headers),
+      version,
       ...(missingNames.length > 0 && { missingNames }),
       ...(servedEnd && { servedEnd }),
       ...(operatorName && { operatorName }),
     };
   } catch (error) {
+    if (version !== undefined && predates(version, OLDEST_PEER))
+      return { failure: `it runs Swarmkeep ${version}, whose status cannot be read`, version };
     return { failure: error instanceof Error ? error.message : String(error) };
   }
 }
@@ -164,20 +176,17 @@ export interface Signing {
   readonly needed: number;
 }
 
-/** Returns the condition that a validator reports, or else the one that its status suggests. */
-export function conditionBy(reply: Reply, term: Term, hasSeat: boolean): Condition {
-  if ("failure" in reply) return conditionOf("network", reply.failure);
-  if (reply.condition !== undefined) {
-    const { isAble: _, ...condition } = reply.condition;
-    return condition;
-  }
-  return inferredCondition(reply, term, hasSeat);
+/** Returns the condition that a validator reports; undefined if it answers with a status that is too old to read. */
+export function conditionBy(reply: Reply): Condition | undefined {
+  if ("failure" in reply) return reply.version === undefined ? conditionOf("network", reply.failure) : undefined;
+  const { isAble: _, ...condition } = reply.condition;
+  return condition;
 }
 
-export function presenceOf(account: string, reply: Reply, term: Term): Presence {
-  const condition = conditionBy(reply, term, term.committee.includes(account));
-  const answers = !("failure" in reply);
-  return isWell(condition) ? { answers } : { answers, problem: condition.reason ?? condition.state };
+export function presenceOf(reply: Reply): Presence {
+  const [condition, answers] = [conditionBy(reply), reply.version !== undefined];
+  if (condition !== undefined && isWell(condition)) return { answers };
+  return { answers, problem: condition?.reason ?? ("failure" in reply ? reply.failure : reply.condition.state) };
 }
 
 /**
@@ -186,8 +195,8 @@ export function presenceOf(account: string, reply: Reply, term: Term): Presence 
  */
 export function signingOf(replies: Iterable<Reply>, term: Term): Signing {
   const seated = [...replies].flatMap((reply) => ("failure" in reply || reply.seat === 0 ? [] : reply));
-  const signing = seated.filter((reply) => conditionBy(reply, term, true).state === "signs");
-  const waiting = seated.filter(({ condition }) => condition?.cause === "quorum");
+  const signing = seated.filter(({ condition }) => condition.state === "signs");
+  const waiting = seated.filter(({ condition }) => condition.cause === "quorum");
   const ready = mostOfOneCommittee([...signing, ...waiting]);
   const hasOffice = term.committee.some((account) => account !== ZeroAddress);
   const needed = hasOffice ? quorumOf(term.committee.length).t : 0;

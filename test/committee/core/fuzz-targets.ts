@@ -101,8 +101,7 @@ export const protocolTargets: readonly FuzzTarget[] = [
       condition: { ...SIGNS, isAble: true },
       ...more,
     })),
-    ({ condition, nodes, ...status }) =>
-      condition ? encodeStatusReport(status, condition, nodes) : api.encodeStatus(status),
+    ({ condition, nodes, ...status }) => encodeStatusReport(status, condition, nodes),
     decodeStatusReport,
   ),
   target<attestation.PendingPage>(

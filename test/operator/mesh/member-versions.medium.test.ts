@@ -8,17 +8,21 @@ import { startServer } from "../../../src/base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
 import { packageVersion } from "../../../src/base/runtime/version.js";
-import { type Reply, askValidators } from "../../../src/operator/mesh/signing-check.js";
+import { type Reply, askValidators, conditionBy, presenceOf } from "../../../src/operator/mesh/signing-check.js";
 import { PATH, encodeStatus } from "../../../src/committee/core/api.js";
-import { versionHeaders } from "../../../src/committee/core/compat/member-version.js";
+import { SIGNS, encodeStatusReport } from "../../../src/committee/core/condition.js";
+import { versionHeaders } from "../../../src/committee/core/member-version.js";
 import { operatorHeaders } from "../../../src/committee/core/operator-name.js";
 
 const LEDGER = { time: 9_000, finalisedBlock: 7, blockTime: 8_990, certificatePeriodSeconds: 60, headNumber: 3 };
-const STATUS = { ...LEDGER, generation: 1, epoch: 5, seat: 2 };
+const STATUS = { ...LEDGER, generation: 1, epoch: 5, seat: 2, condition: { ...SIGNS, isAble: true } };
 
-async function replyWith(headers: Record<string, string>): Promise<Reply | undefined> {
+async function replyWith(
+  headers: Record<string, string>,
+  body = encodeStatusReport(STATUS, STATUS.condition),
+): Promise<Reply | undefined> {
   const identity = await tlsIdentity(await generateTlsKey());
-  const route = { method: "GET", path: PATH.status, handle: () => ({ headers, body: encodeStatus(STATUS) }) } as const;
+  const route = { method: "GET", path: PATH.status, handle: () => ({ headers, body }) } as const;
   const server = await startServer({ port: 0, identity, routes: [route], log: silentLogger });
   const validator = { account: "a", endpoint: formatEndpoint(server), tlsPin: toHex0x(identity.pin) };
   return (await askValidators([validator], ["a"]).finally(() => server.close())).get("a");
@@ -31,12 +35,20 @@ describe("the version of a validator", () => {
     }
   });
 
-  it("is not in the body of the status, whose eight numbers released clients decode", () => {
+  it("is not in the body of the status, which has eight numbers", () => {
     expect(encodeStatus(STATUS)).to.deep.equal(encodeCbor([9_000, 7, 8_990, 60, 1, 5, 2, 3]));
   });
 
-  it("is at most 0.3.0 if it reports none", async () => {
-    expect(await replyWith({})).to.deep.equal({ ...STATUS, version: "<=0.3.0" });
+  it("is at most 0.3.0 if it reports none, and is known although its status cannot be read", async () => {
+    const reply = (await replyWith({}, encodeStatus(STATUS))) as Reply;
+    const problem = "it runs Swarmkeep <=0.3.0, whose status cannot be read";
+    expect(reply).to.deep.equal({ failure: problem, version: "<=0.3.0" });
+    expect([presenceOf(reply), conditionBy(reply)]).to.deep.equal([{ answers: true, problem }, undefined]);
+  });
+
+  it("does not make a status without a condition count", async () => {
+    for (const version of ["0.4.0", packageVersion()])
+      expect(await replyWith(versionHeaders(version), encodeStatus(STATUS))).to.have.property("failure");
   });
 
   it("is invalid for any other text, and its status still counts", async () => {

@@ -10,21 +10,33 @@ import { startServer } from "../../../src/base/net/server.js";
 import { generateTlsKey, tlsIdentity } from "../../../src/base/net/tls-identity.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
 import { type Reply, askUntilReady, presenceOf, signingOf } from "../../../src/operator/mesh/signing-check.js";
-import { PATH, type Status, encodeStatus } from "../../../src/committee/core/api.js";
+import { PATH } from "../../../src/committee/core/api.js";
+import {
+  type Cause,
+  SIGNS,
+  type StatusReport,
+  conditionOf,
+  encodeStatusReport,
+} from "../../../src/committee/core/condition.js";
 
-const term = {
-  generation: 1,
-  epoch: 5,
-  committee: ["a", "b", "c", "d"],
-  headSeconds: 10,
-  headLifetimeSeconds: 300,
-  finalityBlocks: 0,
-};
+const term = { committee: ["a", "b", "c", "d"] };
 const DOWN = { failure: "connection refused" };
 
-function status(seat: number, change: Partial<Status> = {}): Reply {
+const having = (cause: Cause, reason: string = cause) => ({
+  condition: { ...conditionOf(cause, reason), isAble: false },
+});
+
+function status(seat: number, change: Partial<StatusReport> = {}): StatusReport & Reply {
   const ledger = { time: 9_000, finalisedBlock: 7, blockTime: 8_990, certificatePeriodSeconds: 60, headNumber: 3 };
-  return { ...ledger, generation: 1, epoch: 5, seat, version: "0.4.0", ...change };
+  return {
+    ...ledger,
+    generation: 1,
+    epoch: 5,
+    seat,
+    version: "0.7.0",
+    condition: { ...SIGNS, isAble: true },
+    ...change,
+  };
 }
 
 describe("the check whether a mesh can sign", () => {
@@ -32,22 +44,15 @@ describe("the check whether a mesh can sign", () => {
 
   it("reports that a mesh can sign only if a quorum is reachable, has shares and is in sync", () => {
     expect(withThird(status(3))).to.deep.equal({ canSign: true, ready: 3, needed: 3 });
-    for (const third of [DOWN, status(0), status(2), status(3, { blockTime: 8_000 }), status(3, { epoch: 4 })]) {
+    for (const third of [
+      DOWN,
+      status(0, having("share")),
+      status(2),
+      status(3, having("ledger")),
+      status(3, { epoch: 4 }),
+    ]) {
       expect(withThird(third)).to.deep.equal({ canSign: false, ready: 2, needed: 3 });
     }
-  });
-
-  it("reports a stalled ledger after four missed heads on a chain with instant finality", () => {
-    const canSign = (age: number, finalityBlocks: number): boolean => {
-      const replies = [1, 2, 3].map((seat) => status(seat, { blockTime: 9_000 - age }));
-      return signingOf(replies, { ...term, headLifetimeSeconds: 3_600, finalityBlocks }).canSign;
-    };
-    expect([canSign(100, 1), canSign(101, 1), canSign(101, 0), canSign(101, 64)]).to.deep.equal([
-      true,
-      false,
-      true,
-      true,
-    ]);
   });
 
   it("counts the previous committee as able to sign while the handover is not final", () => {
@@ -60,11 +65,12 @@ describe("the check whether a mesh can sign", () => {
   });
 
   it("names the reason why a member cannot sign", () => {
-    expect(presenceOf("a", DOWN, term)).to.deep.equal({ answers: false, problem: "connection refused" });
-    expect(presenceOf("a", status(0), term).problem).to.equal("it has no share of the group keys");
-    expect(presenceOf("a", status(1, { blockTime: 8_000 }), term).problem).to.equal("its ledger is 1000 s old");
-    expect(presenceOf("a", status(0, { epoch: 4 }), term)).to.deep.equal({ answers: true });
-    expect(presenceOf("e", status(0), term)).to.deep.equal({ answers: true });
+    expect(presenceOf(DOWN)).to.deep.equal({ answers: false, problem: "connection refused" });
+    expect(presenceOf(status(0, having("share", "it has no share")))).to.deep.equal({
+      answers: true,
+      problem: "it has no share",
+    });
+    expect(presenceOf(status(0, having("no-seat")))).to.deep.equal({ answers: true });
   });
 });
 
@@ -74,10 +80,10 @@ describe("the replies of validators", function () {
   /** Starts a validator that loses its share after its first reply. It never answers a third request. */
   async function failing() {
     const [identity, events] = [await tlsIdentity(await generateTlsKey()), new EventEmitter()];
-    const answers = [status(1), status(0)] as Status[];
+    const answers = [status(1), status(0, having("share"))];
     async function handle() {
       const answer = answers.shift();
-      if (answer !== undefined) return { body: encodeStatus(answer) };
+      if (answer !== undefined) return { body: encodeStatusReport(answer, answer.condition) };
       events.emit("third");
       return new Promise<never>(() => undefined);
     }

@@ -39,6 +39,8 @@ import { isBelowWholeGrant } from "../../../src/local/own-scopes.js";
 import { type DeviceOrder, placeFor } from "../../../src/local/single-fleet.js";
 import { BLANK } from "../../../src/registrar/audit/entries.js";
 import { AuditStore } from "../../../src/registrar/audit/store.js";
+import { PATH } from "../../../src/committee/core/api.js";
+import { versionHeaders } from "../../../src/committee/core/member-version.js";
 import { giveCodes } from "../../../src/fleet/enrolment-code.js";
 import { openBatch } from "../../../src/registrar/batches.js";
 import { confirmBatchScopes } from "../../../src/registrar/batch-scopes.js";
@@ -81,6 +83,7 @@ describe("adding devices with join tokens", () => {
   const noRoute = (): Error => refused("not-found", "there is no such route", "Check the path.");
 
   async function answer({ path, body }: { path: string; body: Uint8Array }) {
+    if (path === PATH.status) return { headers: versionHeaders(members === "of 0.7.0" ? "0.7.0" : "0.8.0") };
     if (path.startsWith(CA_PATH.tightenedFleets)) return { body: encodeCbor(members !== "refusing to tighten") };
     if (path === CA_PATH.firstBootBatches && members !== "refusing proofs") return { body: encodeCbor(null) };
     if (path === CA_PATH.batchScopes && members !== "of 0.7.0") {
@@ -526,7 +529,12 @@ describe("adding devices with join tokens", () => {
       };
       const { base } = await append("east");
       members = "of 0.7.0";
-      expect((await append("west")).warnings.join()).to.contain("may be refused grp:port/cranes/west");
+      expect((await append("west")).warnings.join())
+        .to.contain("may be refused grp:port/cranes/west")
+        .and.to.contain(
+          "need Swarmkeep 0.8.0 or later to store the scopes of batches: seat 1 at stub runs 0.7.0, seat 2",
+        )
+        .and.to.contain("install Swarmkeep 0.8.0");
       const [east, west, confirmed] = ["grp:port/cranes/east", "grp:port/cranes/west", new Set<number>()];
       expect(scopesSent()).to.deep.equal([east]);
       expect((await confirmBatchScopes(session, confirmed)).join()).to.contain(`may be refused ${east}`);

@@ -56,14 +56,14 @@ export async function callRoll({ peers, quorum: { t, f }, clock, signal }: RollC
     // The other clock was read at some moment between the request and the answer.
     const ahead = Math.max(0, asked - report.time) + Math.min(0, seconds(clock) - report.time);
     reports.set(seat, { ...report, ahead, took: steadySeconds(clock) - begun });
-    if (!(report.condition?.isAble ?? report.seat !== 0)) throw new RangeError(`seat ${seat} cannot sign`);
+    if (!report.condition.isAble) throw new RangeError(`seat ${seat} cannot sign`);
     return seat;
   }
   const able = await pollMembers({ seats: peers.seats, ask, needed: t - 1, ...WAITS, clock, signal });
 
   const unable = peers.seats.filter((seat) => !able.includes(seat));
   // A member that only waits for the quorum has not caused its loss, so its operator gets no alert.
-  const causes = unable.filter((seat) => reports.get(seat)?.condition?.cause !== "quorum");
+  const causes = unable.filter((seat) => reports.get(seat)?.condition.cause !== "quorum");
   const missing = unable.map((seat) => `seat ${seat} ${reports.has(seat) ? "does not sign" : "is unreachable"}`);
   const all = [...reports.values()];
   const reached = (values: number[]): number => values.toSorted((a, b) => b - a)[f] ?? 0;

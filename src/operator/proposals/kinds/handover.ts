@@ -117,7 +117,7 @@ async function membersWithoutShare({ contracts }: MeshLedger): Promise<Restored[
   const replies = await askValidators(members, committee);
   return members.filter(({ account }) => {
     const reply = replies.get(account);
-    return reply !== undefined && "seat" in reply && reply.condition?.cause === "share";
+    return reply !== undefined && "seat" in reply && reply.condition.cause === "share";
   });
 }
 

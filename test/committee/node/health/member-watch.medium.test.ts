@@ -3,7 +3,6 @@ import { expect } from "chai";
 
 import { FakeClock, seconds } from "../../../../src/base/runtime/clock.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
-import { encodeStatus } from "../../../../src/committee/core/api.js";
 import { signingOf } from "../../../../src/operator/mesh/signing-check.js";
 import { decodeStatusReport, encodeStatusReport } from "../../../../src/committee/core/condition.js";
 import { MemberWatch } from "../../../../src/committee/node/health/member-watch.js";
@@ -24,8 +23,7 @@ type Fault =
   | "handover"
   | "firewall"
   | "headless"
-  | "no CRL"
-  | "old";
+  | "no CRL";
 
 const SEATS = [1, 2, 3, 4];
 const parameters = { tickSeconds: 1, headSeconds: 5, headLifetimeSeconds: 3_600, finalityBlocks: 1 };
@@ -85,7 +83,7 @@ function committee({ finalityBlocks } = parameters) {
       own.calls++;
       const ledger = { finalisedBlock: own.block, blockTime: start + own.block, certificatePeriodSeconds: 60 };
       const fields = { ...TERM, ...ledger, time: seconds(clock), seat, headNumber: own.head };
-      return has("old") ? encodeStatus(fields) : encodeStatusReport(fields, watch.look());
+      return encodeStatusReport(fields, watch.look());
     }
     function step(): void {
       if (!has("lag")) own.block = Math.max(own.block, seconds(time) - start - (has("trailing") ? 30 : 0));
@@ -125,7 +123,6 @@ describe("the state of a member", () => {
     [{ 1: "lag" }, "lag signs signs signs", true],
     [{ 1: "slow" }, "network signs signs signs", true],
     [{ 1: "firewall" }, "network signs signs signs", true],
-    [{ 1: "dead", 2: "old" }, "- signs signs signs", true],
     [{ 1: "dead", 2: "dead" }, "- - quorum quorum", false],
     [{ 1: "dead", 2: "restored" }, "- copy quorum quorum", false],
     [{ 1: "dead", 2: "clock" }, "- clock quorum quorum", false],
