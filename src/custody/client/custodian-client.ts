@@ -14,7 +14,6 @@ import type { Coordination } from "../core/ceremony.js";
 import type { EcdsaInput } from "../core/ecdsa-requests.js";
 import type { EcdsaSignature } from "../core/ecdsa-signing.js";
 import type { Target } from "../core/mandate.js";
-import { STEP } from "../core/message.js";
 import {
   type ApprovalSubject,
   type OperationRequest,
@@ -49,7 +48,6 @@ import { CUSTODY_PATH } from "../core/paths.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type ClientSettings, userOf } from "./client-settings.js";
-import { custodianWithoutKind } from "./compat/unknown-kind.js";
 import { CustodianConnections, type CustodianRequest } from "./custodian-connections.js";
 import { type Successor, findSuccessor } from "./following.js";
 import { Operations } from "./operations.js";
@@ -159,11 +157,7 @@ export class CustodianClient {
         const signal = uplink.timeout(RUN_MILLISECONDS);
         const limits = { timeoutMilliseconds: RUN_MILLISECONDS, maximumAnswerBytes: RUN_ANSWER_BYTES };
         // Dealing can overload a custodian, so retry whenever it asks for that. Steps are idempotent.
-        return this.#connections
-          .postPatiently(target, CUSTODY_PATH.run, { body, signal, ...limits }, () => true)
-          .catch((error: unknown) => {
-            throw step === STEP.join ? custodianWithoutKind(target, plan, error) : error;
-          });
+        return this.#connections.postPatiently(target, CUSTODY_PATH.run, { body, signal, ...limits }, () => true);
       },
     };
   }

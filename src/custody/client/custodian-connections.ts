@@ -2,7 +2,6 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
-import { lacks } from "../../base/compat/peer.js";
 import { type Client, type ClientOptions, createClient } from "../../base/net/client.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { RemoteError } from "../../base/net/error-body.js";
@@ -13,7 +12,6 @@ import { CUSTODY_PATH } from "../core/paths.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { ClientUser } from "./client-settings.js";
 import type { Locator } from "./locator.js";
-import { custodianWithoutDeviceGrants } from "./compat/device-grants.js";
 
 const TOO_MANY_REQUESTS = 429;
 /** Retry limit, which bounds requests without an abort signal: ten minutes at a Retry-After of one second. */
@@ -97,7 +95,7 @@ export class CustodianConnections {
       return (await client.request({ method: "POST", ...request, ...this.#inNameOfUser(path, request.body), signal }))
         .body;
     } catch (error) {
-      throw refusalOf(endpoint, custodianWithoutDeviceGrants(endpoint, this.#user.grant, error));
+      throw refusalOf(endpoint, error);
     }
   }
 
@@ -139,7 +137,8 @@ function refusalOf(endpoint: string, error: unknown): unknown {
       cause: error,
     });
   }
-  if (!lacks("custody", error)) return error;
+  // A daemon has the routes of a custodian only if it is set up as one.
+  if (error.code !== "not-found") return error;
   return new SwarmkeepError(`${endpoint} is not a custodian`, {
     kind: "refused",
     code: "not-custodian",

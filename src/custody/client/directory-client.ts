@@ -3,7 +3,6 @@
  * committee both sign each update (docs/protocol/custody.md, section 6). A key version is complete once every one of
  * its custodians has signed a receipt for its shares.
  */
-import { lacks } from "../../base/compat/peer.js";
 import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import { INTERFACES } from "../../ledger/contracts.js";
 import { Allowance } from "../../ledger/spending/allowance.js";
@@ -35,7 +34,6 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { domainSeparator } from "../../base/statements/eip712.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
 import { askPatiently, gatherSwarmSignature, openValidators } from "../../ca/client/swarm-signature.js";
-import { committeeWithoutKind } from "./compat/unknown-kind.js";
 import { DirectoryReader, type DirectoryState } from "./directory-reader.js";
 import type { DirectoryMesh } from "./key-folder.js";
 import { withDigest } from "./listed-records.js";
@@ -153,7 +151,8 @@ export class DirectoryClient {
       return await this.#postRecord(state, next, shown);
     } catch (error) {
       const isGap = record === undefined || !equalBytes(next.record.plan.previous ?? new Uint8Array(), entry.digest);
-      if (isGap && lacks("directory-gaps", error)) return undefined;
+      // Members refuse an update that skips versions if the group key was replaced since the listed one.
+      if (isGap && error instanceof SwarmkeepError && error.code === "directory-record") return undefined;
       throw error;
     }
   }
@@ -167,9 +166,7 @@ export class DirectoryClient {
     const version = state.version + 1;
     await this.#post(changeOf(this.#options.identity.pin, version, changes), CUSTODY_PATH.directory, (signed) =>
       encodeDirectoryUpdate({ ...signed, version, changes }),
-    ).catch((error: unknown) => {
-      throw committeeWithoutKind(complete.record, error);
-    });
+    );
     return complete;
   }
 

@@ -27,9 +27,7 @@ export class DirectoryCopies {
     this.#current = plan;
   }
 
-  /**
-   * Sends the entries to all custodians. Failures are ignored: a custodian may be unreachable or run an older version.
-   */
+  /** Sends the entries to all custodians. Failures are ignored: a custodian may be unreachable. */
   async store(customer: Uint8Array, entries: readonly KeyEntry[]): Promise<void> {
     if (entries.length <= MAXIMUM_COPIED) await this.#exchange({ customer, entries });
   }

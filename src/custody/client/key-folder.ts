@@ -53,7 +53,7 @@ import { type MeshFile, readMeshFile, writeMeshFile } from "../../base/runtime/m
 import { type KdfCost, type Sealer, addRecipient, openSealer, recipientOf } from "../../base/runtime/sealed-file.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { type ClientSettings, readClientSettings } from "./client-settings.js";
-import { formerCreationTime } from "./compat/older-files.js";
+import { formerCreationTime } from "./early-files.js";
 import { CHOICE, WEIGHINGS } from "./stored-inputs.js";
 import { targetsOf } from "../core/address.js";
 import { AddressBook } from "./address-book.js";

@@ -6,7 +6,6 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
-import { ifSupported } from "../../base/compat/peer.js";
 import { createClient } from "../../base/net/client.js";
 import { type ClientCredentials, type Connection, openConnection } from "../../base/net/connection.js";
 import { formatEndpoint, parseEndpoint } from "../../base/net/endpoint.js";
@@ -80,7 +79,7 @@ export class Locator {
     const { signal } = this.#end;
     const reached = await inParallel(targets, PEERS_AT_ONCE, async (target) => {
       try {
-        await ifSupported("custodian-addresses", this.#ask(target, { pin: target.pin, endpoint: null }, signal));
+        await this.#ask(target, { pin: target.pin, endpoint: null }, signal);
       } catch (error) {
         failures.set(target, error as Error);
         return [];
@@ -116,7 +115,7 @@ export class Locator {
   /** @returns the peers that did not answer */
   async #tell(peers: readonly Target[], news: Target, signal: AbortSignal): Promise<Target[]> {
     const missing = await inParallel(peers, PEERS_AT_ONCE, (peer) =>
-      ifSupported("custodian-addresses", this.#ask(peer, news, signal, this.opener(peer.pin, false))).then(
+      this.#ask(peer, news, signal, this.opener(peer.pin, false)).then(
         () => [],
         () => [peer],
       ),

@@ -27,7 +27,7 @@ import {
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { RECOVERY_STANZA, keepPrevious } from "../../base/runtime/key-material.js";
 import { type AgeEncrypter, ageEncrypter } from "./age-package.js";
-import { isBegunWithoutNote, separateMacFile } from "./compat/older-files.js";
+import { isBegunWithoutNote, separateMacFile } from "./early-files.js";
 import { CustodianClient } from "./custodian-client.js";
 import { exportedRecord } from "./exported-keys.js";
 import type { KeyFolder } from "./key-folder.js";

@@ -1,7 +1,7 @@
 /**
  * An anchor records the length and latest hash of custodians' audit logs as a leaf in the customer's key directory
- * (docs/protocol/custody.md, section 9). It is encoded like a key record of a special kind, so that older clients
- * can still read the directory. A log's length and latest hash together are called its position.
+ * (docs/protocol/custody.md, section 9). It is encoded like a key record of a special kind, so that the
+ * directory has one form of entry. A log's length and latest hash together are called its position.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
 import { utf8ToBytes } from "@noble/hashes/utils.js";

@@ -4,9 +4,8 @@
  * its share.
  */
 import { type CborLimits, type CborValue, decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { type Reader, boolean, bytes, extendedTuple, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
+import { boolean, bytes, extendedTuple, list, nullable, tuple, uint } from "../../base/encoding/reader.js";
 import type { NonceCommitment } from "../../base/crypto/frost.js";
-import { asChangeList } from "./compat/single-change.js";
 import type { PartialEvaluation } from "./threshold-oprf.js";
 import type { PartialSecret } from "./threshold-x25519.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
@@ -259,8 +258,7 @@ export const readChange = tuple<RequestedChange>({
   due: uint(),
 });
 
-const readChanges: Reader<readonly RequestedChange[]> = (value, field) =>
-  list(readChange, 0, MAXIMUM_USERS + 1)(asChangeList(value), field);
+const readChanges = list(readChange, 0, MAXIMUM_USERS + 1);
 
 function changesValue(changes: readonly RequestedChange[]): CborValue {
   return changes.map(({ plan, users, due }) => [plan, [...users], due]);

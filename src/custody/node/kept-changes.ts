@@ -6,7 +6,6 @@ import type { CborValue } from "../../base/encoding/cbor.js";
 import { type Reader, list } from "../../base/encoding/reader.js";
 import type { KeptChange } from "../core/approval.js";
 import { encodeCaller, readCaller } from "../core/caller.js";
-import { asChangeList } from "../core/compat/single-change.js";
 import { MAXIMUM_USERS } from "../core/policy.js";
 import { readChange } from "../core/requests.js";
 
@@ -21,6 +20,10 @@ const readKeptChange: Reader<KeptChange> = (value, field) => {
     objectors: readCallers(value[PUBLIC_ITEMS + 1], field),
   };
 };
+
+/** Reads a key file that has a single requested change in place of the list. */
+const asChangeList = (value: CborValue): CborValue =>
+  Array.isArray(value) && value[0] instanceof Uint8Array ? [value] : value;
 
 export const readKeptChanges: Reader<readonly KeptChange[]> = (value, field) =>
   list(readKeptChange, 0, MAXIMUM_USERS + 1)(asChangeList(value), field);

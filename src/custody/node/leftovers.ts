@@ -11,7 +11,7 @@ import { type Custodian as KeyCustodian, type KeyPlan, shareCount } from "../cor
 import { type KeyRecord, recordDigest } from "../core/record.js";
 import type { CompleteRecord } from "../core/succession.js";
 import type { CustodianClient } from "../client/custodian-client.js";
-import { leastLiveVersion } from "./compat/unerased.js";
+import { leastLiveVersion } from "./unerased-records.js";
 import { isComplete, rivalsOf, withoutRivals } from "./kept-key.js";
 import type { Mandates } from "./mandates.js";
 import type { HeldVersion, ShareVault } from "./share-vault.js";

@@ -20,7 +20,7 @@ import { type CompleteRecord, isSuccessor, replacedByMandate, supersedes } from 
 import { blstBls } from "../../base/runtime/blst.js";
 import { publicEcdsaEngine } from "../../base/runtime/ecdsa-engine.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
-import { eraseStaleMandates } from "./compat/unerased.js";
+import { eraseStaleMandates } from "./unerased-records.js";
 import { Contacts } from "./contacts.js";
 import type { KeptKey } from "./kept-key.js";
 import { isBeside, isSameKey, keepsThreshold } from "./key-versions.js";

@@ -35,10 +35,9 @@ import type { Sealer } from "../../base/runtime/sealed-file.js";
 import { SwarmkeepError } from "../../base/statements/errors.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { AuditLogs } from "./audit-logs.js";
-import { withoutUnerased } from "./compat/withheld-versions.js";
 import { EarlyOrders } from "./early-orders.js";
 import { keptChangesValue, readKeptChanges } from "./kept-changes.js";
-import { type KeptKey, contendersOf, newestComplete, rivalsOf, versionOf } from "./kept-key.js";
+import { type KeptKey, contendersOf, newestComplete, rivalsOf, versionOf, withoutWithheld } from "./kept-key.js";
 import { OperationApprovals } from "./operation-approvals.js";
 import { type KnownRun, RunFiles } from "./run-files.js";
 import { CUSTODY_FOLDER } from "./settings.js";
@@ -176,7 +175,8 @@ export class ShareVault {
     for (const id of await this.keys()) {
       try {
         const stored = (await this.key(id)) as KeptKey;
-        const kept = withoutUnerased(stored);
+        // A file of Swarmkeep 0.2.0 may have versions that a former customer withheld, and could use to take the key back.
+        const kept = { ...stored, versions: withoutWithheld(stored.versions) };
         if (kept.versions.length < stored.versions.length) await this.keep(id, kept);
         else this.#note(id, kept);
         const isUseless = ({ plan }: KnownRun): boolean =>

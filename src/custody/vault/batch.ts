@@ -5,7 +5,7 @@
 import { inParallel } from "../../base/runtime/in-parallel.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { isJsonObject } from "../../base/statements/json.js";
-import { withOwnParametersToo } from "./compat/batch-parameters.js";
+import { withOwnParametersToo } from "./batch-parameters.js";
 import { ConversionError, type Reader, type Shape, type Values, integer, readParameters, text } from "./parameters.js";
 import { type Address, type Call, type Route, answerWith, describeFailure, route } from "./route.js";
 import { type Fields, ListedError, TransitError, quoted } from "./values.js";

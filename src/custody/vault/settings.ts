@@ -16,7 +16,7 @@ import type { KeyRecord } from "../core/record.js";
 import { type KeyFolder, checkedName } from "../client/key-folder.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
-import type { TimedVersion } from "./compat/timed-version.js";
+import type { TimedVersion } from "./timed-version.js";
 
 export interface KeySettings extends TimedVersion {
   /** Whether encrypting and decrypting require a context. */

@@ -277,9 +277,7 @@ export function createSealing(
   };
 }
 
-/**
- * Error codes with which holders refuse an excluded device. Members that run an older version do not report exclusions.
- */
+/** Error codes with which holders refuse an excluded device. */
 const EXCLUDED: ReadonlySet<string> = new Set(["revoked", "map-limited"]);
 
 const endOf = ({ validUntil, graceSeconds }: ShardMapTerms): number => validUntil + graceSeconds;

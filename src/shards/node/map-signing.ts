@@ -6,7 +6,6 @@
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { decodeHolders, decodeShardMapPayload, shardMapPayload, shardMapToSign } from "../core/shard-map.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
-import { firstVersionWith } from "../../base/compat/peer.js";
 import type { MapVersion } from "../ledger/shard-map-state.js";
 import type { PartialAnswer } from "../../committee/core/api.js";
 import { JOINT_REFUSAL } from "../core/joint/messages.js";
@@ -85,7 +84,7 @@ function payloadOf(options: MapSigningOptions, version: MapVersion): Uint8Array 
     throw refused(
       JOINT_REFUSAL.joint,
       `fleet ${fleetId} has joint shards, and this agent is too old for them`,
-      `Upgrade Swarmkeep on the device to version ${firstVersionWith("joint-shards")} or later.`,
+      "Upgrade Swarmkeep on the device to version 0.7.0 or later.",
       { fleetId, version: map.version },
     );
   }

@@ -23,7 +23,7 @@ import {
   encodeDeviceGrant,
 } from "../../../src/ca/core/device-grant.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";
-import { decodeGrant, deviceUser } from "../../../src/custody/core/users.js";
+import { deviceUser } from "../../../src/custody/core/users.js";
 import { grantingUser, identifier, identifyWithoutLedger } from "../../../src/custody/node/callers.js";
 import { runOnce } from "../../../src/device/run-once.js";
 import { createDeviceStore } from "../../../src/device/store.js";
@@ -178,13 +178,5 @@ describe("a device whose key is in a token", () => {
     });
     expect(warnings).to.include(refusal);
     expect(await readdir(folder)).to.include("tls.crt");
-  });
-
-  it("names a custodian that knows only the grants of accounts", async () => {
-    await run();
-    const encoded = encodeDeviceGrant(await stored());
-    const older = open({}, () => ({ request: async () => decodeGrant(encoded) as never, close: () => undefined }));
-    const error = await older.status(world.target(0), record.plan.keyId).catch((reason: unknown) => reason);
-    expect((error as Error).message).to.contain("runs an older version");
   });
 });

@@ -6,7 +6,6 @@ import { expect } from "chai";
 import { JsonRpcProvider, Transaction, verifyAuthorization, verifyMessage, verifyTypedData } from "ethers";
 
 import { CURVES, scalarBytes } from "../../../src/base/crypto/ecdsa/curve.js";
-import { oneOf } from "../../../src/base/encoding/reader.js";
 import type { KeyKind } from "../../../src/custody/core/plan.js";
 import { type KeyRecord, ecdsaPublicKey } from "../../../src/custody/core/record.js";
 import { auditKey } from "../../../src/custody/client/audit.js";
@@ -147,16 +146,6 @@ describe("custodians of an ECDSA key", () => {
     expect(ecdsaPublicKey(next)).to.deep.equal(ecdsaPublicKey(first));
     expect(next.keys.ecdsa).not.to.deep.equal(first.keys.ecdsa);
     expect(isValid(first, await signMessage(client.custodians, next, MESSAGE))).to.equal(true);
-  });
-
-  it("are named if their release lacks the kind", async () => {
-    const custodian = server(2).custodian as Custodian;
-    // As Swarmkeep 0.2.0 reads the kind of a plan.
-    custodian.run = () => Promise.resolve(Uint8Array.of(oneOf(2, 3, 4)(6, "plan.kind")));
-    const error = await createKey(client, "new", keyOf("p256")).catch((reason: Error) => reason);
-    Reflect.deleteProperty(custodian, "run");
-    expect(String(error)).to.contain(`${server(2).endpoint} runs an older version without keys of the kind p256`);
-    expect(error).to.have.property("advice").that.contains("update Swarmkeep");
   });
 
   it("are an ordinary account of Ethereum, whose plain transaction is mined", async () => {

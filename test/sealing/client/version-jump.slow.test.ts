@@ -8,7 +8,7 @@ import { hexlify, solidityPackedKeccak256 } from "ethers";
 import { describeEnding } from "../../../src/commands/shards/retention.js";
 import { blockTime } from "../../../src/committee/client/ledger.js";
 import { openWithFleetKey } from "../../../src/sealing/keys/fleet-opening.js";
-import { recomputedChain } from "../../../src/shards/client/compat/no-opening-keys.js";
+import { recomputedChain } from "../../../src/shards/client/registrar/no-opening-keys.js";
 import { eraseDue } from "../../../src/shards/client/registrar/erasure.js";
 import { invalidateShards } from "../../../src/shards/client/registrar/map-changes.js";
 import { versionInForce } from "../../../src/shards/client/registrar/shard-recovery.js";

@@ -202,7 +202,7 @@ function withOutdatedLabels({ known, reports }: Survey): KeyRecord[] {
   });
 }
 
-/** Uploads the labels that a custodian lacks because it was unreachable, on standby, or running an older version. */
+/** Uploads the labels that a custodian lacks because it was unreachable or on standby. */
 async function supplyLabels(access: KeyAccess, { known }: Survey, { target, held }: Report): Promise<void> {
   const until = performance.now() + STORING_MILLISECONDS;
   for (const [id, { name, record }] of known) {

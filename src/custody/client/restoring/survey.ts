@@ -1,7 +1,6 @@
 /** Asks custodians and the ledger which keys this client owns. Does not modify the folder's keys. */
 import { bytesToHex, hexToBytes } from "@noble/hashes/utils.js";
 
-import { lacks, firstVersionWith } from "../../../base/compat/peer.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
 import { anchorId } from "../../core/audit-anchor.js";
@@ -93,16 +92,13 @@ async function reportOf({ custodians }: Access, target: Target): Promise<Report>
     );
     return { target, held, problem: undefined };
   } catch (error) {
-    const problem = lacks("held-keys", error)
-      ? `it is not a custodian, or runs a version before ${firstVersionWith("held-keys")}`
-      : (error as Error).message;
-    return { target, held: new Map(), problem };
+    return { target, held: new Map(), problem: (error as Error).message };
   }
 }
 
 /**
- * Fetches the records of an unlabelled key, with a request that older custodians support too. Each record is checked
- * only against its own receipts, so it may still be invented.
+ * Fetches the records of an unlabelled key. Each record is checked only against its own receipts, so it may still be
+ * invented.
  */
 export async function claimedRecords(access: Access, { reports }: Survey, id: string): Promise<CompleteRecord[]> {
   const targets = reports.filter(({ held, problem }) => held.has(id) || problem).map(({ target }) => target);

@@ -8,11 +8,10 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { uplink } from "../../../base/net/link-speed.js";
 import { pause, seconds } from "../../../base/runtime/clock.js";
-import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type KeyPlan, positionOf } from "../../core/plan.js";
 import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { type HeldSubkey, type Slot, roleOf, slotOf } from "../../core/subkeys.js";
-import { legacySubkeys, numberedSubkeys } from "../compat/unmarked-subkeys.js";
+import { legacySubkeys, numberedSubkeys } from "./unmarked-subkeys.js";
 import { LIST_MILLISECONDS } from "../custodian-client.js";
 import { type KeyAccess, hasCustomerOf } from "../custody-keys.js";
 import type { RecoveryFiles } from "../recovery-files.js";
@@ -27,8 +26,6 @@ interface Found extends Slot {
 export interface Search {
   /** False if custodians with fewer shares than the threshold answered, so that subkeys may be missing. */
   readonly isSure: boolean;
-  /** Whether too few custodians answered, even if those that are too old to list subkeys count as having answered. */
-  readonly isInterrupted: boolean;
   /** Subkeys that are not in the folder because their names would be too long. */
   readonly unnamed: readonly Slot[];
 }
@@ -126,18 +123,12 @@ async function confirmedSubkeys(
   grace: number | undefined,
 ): Promise<Omit<Search, "unnamed"> & { readonly held: readonly HeldSubkey[] }> {
   const answers: { pin: Uint8Array; shares: number; held: Map<string, HeldSubkey> }[] = [];
-  const tooOld: { shares: number }[] = [];
   const [start, end] = [performance.now(), new AbortController()];
   const isThreshold = (some: readonly { shares: number }[]): boolean =>
     some.reduce((sum, { shares }) => sum + shares, 0) >= main.threshold;
   await new Promise<unknown>((done) => {
     const requests = main.custodians.map(async (custodian) => {
-      const reported = await custodians
-        .subkeys(custodian, main.keyId, isExhaustive ? end.signal : undefined)
-        .catch((error: unknown) => {
-          if (error instanceof SwarmkeepError && error.code === "not-custodian") tooOld.push(custodian);
-          throw error;
-        });
+      const reported = await custodians.subkeys(custodian, main.keyId, isExhaustive ? end.signal : undefined);
       const held = new Map(reported.map((one) => [bytesToHex(recordDigest(one.record)), one]));
       answers.push({ ...custodian, held });
       if (isExhaustive && isThreshold(answers)) {
@@ -170,6 +161,5 @@ async function confirmedSubkeys(
   return {
     held: [...byId.values()],
     isSure: isThreshold(answers),
-    isInterrupted: !isThreshold([...answers, ...tooOld]),
   };
 }

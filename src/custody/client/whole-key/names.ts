@@ -4,9 +4,9 @@
  * the key is for MACs. A second subkey in one slot, such as one that a copy of the client has made, is `orders@2@b`.
  */
 import type { KeyRecord } from "../../core/record.js";
-import { type Slot, slotOf } from "../../core/subkeys.js";
-import { isEarly } from "../compat/early-versions.js";
-import { isUnmarkedVersion } from "../compat/unmarked-versions.js";
+import { type Slot, slotOf, availableFrom } from "../../core/subkeys.js";
+import { type Clock, seconds } from "../../../base/runtime/clock.js";
+import { isUnmarkedVersion } from "./unmarked-versions.js";
 import { type KeyFolder, MAXIMUM_NAME_LENGTH } from "../key-folder.js";
 
 export interface Subkey extends Slot {
@@ -82,4 +82,12 @@ export async function subkeysIn(folder: KeyFolder, name: string): Promise<Subkey
     if (record !== undefined) found.push({ ...slot, record });
   }
   return found.filter((one) => isSubkeyOf({ name, record: main }, one, names));
+}
+
+/**
+ * Whether a version's number is not available yet. Custodians may have stored such a version under Swarmkeep 0.4.0 or
+ * earlier. It is not the key's latest one, or a thief who created the highest number would prevent all rotations.
+ */
+export function isEarly({ version }: Slot, clock: Clock): boolean {
+  return availableFrom(version) > seconds(clock);
 }

@@ -246,7 +246,7 @@ export class WholeKey {
     if ((await this.#access.folder.find(this.name))?.record === undefined) return;
     const main = await newestRecord(this.#access, this.name);
     const search = await findSubkeys(this.#access, this.name, main, { files: this.#files, isExhaustive: true });
-    if (search.isInterrupted) throw unlisted(this.name);
+    if (!search.isSure) throw unlisted(this.name);
     if ((await subkeysIn(this.#access.folder, this.name)).length > 0) expectSubkeysFollow(main.plan, rotation);
   }
 
@@ -277,7 +277,7 @@ export class WholeKey {
    */
   async #leaveInherited(): Promise<void> {
     const { folder } = this.#access;
-    if (this.#search?.isInterrupted ?? true) throw unlisted(this.name);
+    if (this.#search?.isSure !== true) throw unlisted(this.name);
     if ((await subkeysIn(folder, this.name)).length === 0) return;
     const latest = await latestSubkey(folder, this.name);
     const isUnmarked = latest !== undefined && roleOf(latest.record.plan.keyId) === "unmarked";

@@ -34,7 +34,7 @@ import {
 import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../keys/retention.js";
 import { wrapKeys } from "../../keys/envelope.js";
 import { joinPieces, splitStream, streamLength } from "../../keys/splitting.js";
-import { adoptedVersion, recomputedChain, writeMissingRows } from "../compat/no-opening-keys.js";
+import { adoptedVersion, recomputedChain, writeMissingRows } from "./no-opening-keys.js";
 import { fleetKeyOf, isOfFormerMaster } from "./carried-key.js";
 import { type Run, eraseChain, keptRuns, readEntries, removeRun, runFolder, storedChain } from "./shard-folder.js";
 import { settingsOfRun } from "./shard-settings.js";

@@ -36,7 +36,7 @@ export function jointTermsPath(fleetId: number, device: number, scope: string): 
   return `${SHARD_PATH.jointTerms}/${fleetId}?device=${device}&scope=${encodeURIComponent(scope)}`;
 }
 
-/** The query parameter with the number of a device's request for a certification. Older members ignore it. */
+/** The query parameter with the number of a device's request for a certification. */
 export const REQUEST_NUMBER = "number";
 
 const readRequest = tuple<JointTurn>({ version: uint(U32), period: uint(U32), turn: uint(0xffff) });

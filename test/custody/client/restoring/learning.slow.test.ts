@@ -41,7 +41,7 @@ function notFound(): never {
   throw new SwarmkeepError("no such route", { kind: "refused", code: "not-found", advice: "None." });
 }
 
-/** Answers like Swarmkeep 0.3.0 until it starts again. */
+/** Answers 404 for its keys and labels until it starts again. */
 function withoutLabels({ custodian }: CustodianServer): void {
   Object.assign((custodian as Custodian).holdings, { list: notFound, label: notFound });
 }
@@ -109,7 +109,7 @@ describe("a restored client of custodians", () => {
     expect(await files()).to.deep.equal(written);
   });
 
-  it("finds a name at one honest custodian, beside a liar and one of an earlier release", async () => {
+  it("finds a name at one honest custodian, beside a liar and one that answers 404", async () => {
     const restored = await backUp();
     withoutLabels(servers[0]);
     const record = await create(client, "key");
@@ -124,7 +124,7 @@ describe("a restored client of custodians", () => {
       ["key", record],
       [undefined, undefined],
     ]);
-    expect(warnings.join()).to.contain("before 0.4.0");
+    expect(warnings.join()).to.contain("is not a custodian");
 
     const { custodians: stranger } = closing(await keysClient(join(path, "stranger")));
     expect(await stranger.holdings(key().custodians[2] as Target)).to.deep.equal([]);

@@ -250,21 +250,19 @@ describe("a transit key as one key", () => {
     expect(key.covered).to.deep.equal(["replaced@2@mac", "replaced@2"]);
   });
 
-  it("reports no handover as done without the list of versions, unless custodians are too old to have one", async () => {
+  it("reports no handover as done without the list of versions, also if custodians answer 404", async () => {
     await createKey(owner, "unlisted", terms());
     for (const number of [1, 2]) await approveHandover("unlisted", number);
     await clock.advance(DELAY);
     const { custodians } = next;
     const subkeys = custodians.subkeys.bind(custodians);
-    for (const [code, result] of [
-      ["timeout", "custody-silent"],
-      ["not-custodian", "it worked"],
-    ] as const) {
+    for (const code of ["timeout", "not-custodian"]) {
       custodians.subkeys = () => Promise.reject(new SwarmkeepError("no list", { kind: "network", code, advice: "" }));
       const outcome = await codeOf(whole(next, "unlisted").rotate(handover()));
       custodians.subkeys = subkeys;
-      expect(outcome, code).to.equal(result);
+      expect(outcome, code).to.equal("custody-silent");
     }
+    await whole(next, "unlisted").rotate(handover());
   });
 
   describe("with versions that a thief has numbered far ahead", () => {

@@ -1,9 +1,9 @@
-/** Reads the key files and recovery files of older versions. */
+/** Reads key files and recovery files in the forms that Swarmkeep wrote before 0.4.0. */
 import { stat } from "node:fs/promises";
 
-import { equalBytes } from "../../../base/crypto/bytes.js";
-import type { KeyRecord } from "../../core/record.js";
-import { roleOf } from "../../core/subkeys.js";
+import { equalBytes } from "../../base/crypto/bytes.js";
+import type { KeyRecord } from "../core/record.js";
+import { roleOf } from "../core/subkeys.js";
 
 /**
  * Returns the creation time of a key that is already in its file, in seconds since 1970. Versions before 0.4.0 stored
@@ -34,7 +34,7 @@ export function isBegunWithoutNote(
 }
 
 /**
- * Reads `orders@mac.1.recovery` if it lies beside `orders.1.recovery`: older versions gave the MAC key separate
+ * Reads `orders@mac.1.recovery` if it lies beside `orders.1.recovery`: the MAC key of an unmarked key has separate
  * approvers.
  */
 export async function separateMacFile<File extends { readonly record?: KeyRecord | undefined }>(

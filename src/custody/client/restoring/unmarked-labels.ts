@@ -1,9 +1,9 @@
-/** Recognises the subkeys of older software while a client's folder is restored. */
+/** Recognises unmarked subkeys, which Swarmkeep created before 0.3.0, while a client's folder is restored. */
 import { hasTermsOf, roleOf } from "../../core/subkeys.js";
-import type { Label } from "../restoring/labels.js";
-import type { Survey } from "../restoring/survey.js";
+import type { Label } from "./labels.js";
+import type { Survey } from "./survey.js";
 import { slotsOfName } from "../whole-key/names.js";
-import { LAST_OLDER_NUMBER } from "./unmarked-versions.js";
+import { LAST_OLDER_NUMBER } from "../whole-key/unmarked-versions.js";
 
 /**
  * Whether a key is a legacy subkey of a known key, judged by name and settings. Only older software created subkeys

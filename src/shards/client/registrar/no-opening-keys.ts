@@ -1,5 +1,5 @@
 /**
- * Versions of shards that older software generated without opening keys, the per-device keys with which the registrar
+ * Reads stored versions of shards that were generated without opening keys, the per-device keys with which the registrar
  * decrypts sealed data. Their runs have no `retainSeconds`.
  */
 import { randomBytes } from "node:crypto";
@@ -9,7 +9,7 @@ import { writeAtomically } from "../../../base/runtime/atomic-file.js";
 import { KEY_LENGTH, type KeySource, nextChain } from "../../keys/derivation.js";
 import { MAXIMUM_RETAINED, type Retained, type RetainedVersion } from "../../keys/fleet-key.js";
 import { retainedUntil } from "../../keys/retention.js";
-import type { Run } from "../registrar/shard-folder.js";
+import type { Run } from "./shard-folder.js";
 
 /**
  * Returns the secret and the end of retention of such a version. The registrar set no retention, so the default starts

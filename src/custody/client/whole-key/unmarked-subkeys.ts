@@ -1,4 +1,4 @@
-/** Finds the subkeys that older software created. Their ids are random, and identify no main key and no version. */
+/** Finds unmarked subkeys. Their ids, from before Swarmkeep 0.3.0, are random, and identify no main key or version. */
 import { equalBytes } from "../../../base/crypto/bytes.js";
 import { type KeyPlan, positionOf } from "../../core/plan.js";
 import type { KeyRecord } from "../../core/record.js";

@@ -1,7 +1,7 @@
 /** Opens ciphertexts of version 0.2.0, which ignored the top-level parameters when it encrypted a batch. */
 import { isDeepStrictEqual } from "node:util";
 
-import { describeFailure } from "../route.js";
+import { describeFailure } from "./route.js";
 
 /**
  * Performs an item of a batch, and repeats it as `own` if it is refused.

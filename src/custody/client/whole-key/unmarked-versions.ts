@@ -1,4 +1,4 @@
-/** Recognises the subkeys from older software in a client's folder. Their ids do not identify a main key. */
+/** Recognises unmarked subkeys in a client's folder. Their ids, from before Swarmkeep 0.3.0, identify no main key. */
 import { roleOf } from "../../core/subkeys.js";
 
 /** In Swarmkeep 0.4.0 or earlier, a name with a higher number, such as `backup@202412`, is that of an independent key. */
