@@ -86,12 +86,20 @@ export function membersOutdated(feature: Feature, members: readonly MemberVersio
   const named = outdated.map(
     ({ seat, endpoint, version }) => `${seat ? `seat ${seat} at ` : ""}${visibleText(endpoint)} runs ${version}`,
   );
+  const problem = `${feature.since} or later ${feature.purpose}: ${named.join(", ")}`;
+  const details = { since: feature.since, endpoints: outdated.map(({ endpoint }) => endpoint) };
+  if (outdated.some(({ version }) => predates(version, OLDEST_PEER))) {
+    return refused(
+      "members-outdated",
+      `validators need Swarmkeep ${problem}`,
+      "Have their operators upgrade them through 0.7.0, or stop all validators and upgrade them together (docs/operate/upgrade.md).",
+      details,
+    );
+  }
   return refused(
     "members-outdated",
-    `validators need Swarmkeep ${feature.since} or later ${feature.purpose}: ${named.join(", ")}`,
-    outdated.some(({ version }) => predates(version, OLDEST_PEER))
-      ? `Have their operators upgrade them through ${OLDEST_PEER.since}, or stop all validators and upgrade them together (docs/operate/upgrade.md).`
-      : `Have their operators install Swarmkeep ${feature.since} or later, one validator at a time (docs/operate/upgrade.md).`,
-    { since: feature.since, endpoints: outdated.map(({ endpoint }) => endpoint) },
+    `validators need Swarmkeep ${problem}`,
+    `Have their operators install Swarmkeep ${feature.since} or later, one validator at a time (docs/operate/upgrade.md).`,
+    details,
   );
 }
