@@ -14,6 +14,12 @@ export const NEWEST_RELEASE: Release = 5;
 /** Release of an anchor that reports none. */
 export const FIRST_RELEASE: Release = 1;
 
+/** Returns why contracts of a release cannot be the target of a move; undefined if they can. */
+export function whyNoTarget(release: Release): string | undefined {
+  if (release === NEWEST_RELEASE) return undefined;
+  return `it has release ${release}, and this version moves a mesh only to release ${NEWEST_RELEASE}`;
+}
+
 export const isDowngrade = (from: Release, to: Release): boolean => to < from;
 
 export interface ReleaseRules {

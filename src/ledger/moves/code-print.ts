@@ -20,7 +20,7 @@ export interface CodePrint {
 /** Contracts, and the libraries of the key ceremony. */
 export type CodeName = AnyContractName | "judge" | "ed25519";
 
-export type ReleasePrints = Readonly<Record<"creation" | "deployed", Partial<Record<CodeName, CodePrint>>>>;
+export type CodePrints = Readonly<Partial<Record<CodeName, CodePrint>>>;
 
 /** The values that a deployment has written into code. */
 export interface CodeValues {

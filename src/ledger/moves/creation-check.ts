@@ -7,21 +7,24 @@ import { type Provider, concat, getCreateAddress, zeroPadValue } from "ethers";
 
 import { transactionsIn } from "../block-transactions.js";
 import type { MeshAddresses, NamedAddresses } from "../contracts.js";
+import { NEWEST_RELEASE } from "../release.js";
 import { compareCode } from "./code-print.js";
-import { CODE_PRINTS } from "./code-prints.js";
+import { CREATION_PRINTS } from "./code-prints.js";
 import { askAnchor } from "./root-signature.js";
-import type { GenuineSuccessor } from "./successor-check.js";
 
 /** How many blocks before and after the GroupKeys deployment are searched for the other creation transactions. */
 const SEARCHED_BLOCKS = 4_096;
 const BLOCKS_AT_ONCE = 8;
 
-/** Returns what is wrong; undefined if each contract came from its release's constructor with the right arguments. */
+/**
+ * Returns what is wrong; undefined if each contract came from the newest release's constructor with the right arguments.
+ * @param deployedIn the block of the GroupKeys deployment
+ */
 export async function creationProblem(
   provider: Provider,
   former: string,
   next: MeshAddresses,
-  { release, deployedIn }: GenuineSuccessor,
+  deployedIn: number,
 ): Promise<string | undefined> {
   const { anchor, groupKeys, registry, fleets, rotation } = next;
   const words = (...addresses: string[]): string => concat(addresses.map((address) => zeroPadValue(address, 32)));
@@ -41,8 +44,8 @@ export async function creationProblem(
     const name = missing.get(address);
     if (name === undefined) continue;
     const given = expected[name].slice(2);
-    if (!input.endsWith(given) || !compareCode(CODE_PRINTS[release].creation[name], input.slice(0, -given.length))) {
-      return `its contract ${name} at ${address} was not created by the constructor of release ${release} for this mesh`;
+    if (!input.endsWith(given) || !compareCode(CREATION_PRINTS[name], input.slice(0, -given.length))) {
+      return `its contract ${name} at ${address} was not created by the constructor of release ${NEWEST_RELEASE} for this mesh`;
     }
     missing.delete(address);
     if (missing.size === 0) return undefined;

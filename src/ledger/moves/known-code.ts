@@ -1,7 +1,7 @@
 /** Recognises the deployed code of the releases that this program knows. */
 import type { Release } from "../release.js";
 import { type CodeName, type CodeValues, compareCode } from "./code-print.js";
-import { CODE_PRINTS } from "./code-prints.js";
+import { DEPLOYED_PRINTS } from "./code-prints.js";
 
 /** Reads the code at an address. */
 export type CodeAt = (address: string) => Promise<string>;
@@ -12,7 +12,7 @@ export interface KnownCode extends CodeValues {
 }
 
 const LIBRARY_OF: Partial<Record<CodeName, CodeName>> = { ceremony: "judge", judge: "ed25519" };
-const NEWEST_FIRST = Object.keys(CODE_PRINTS).map(Number).toReversed() as readonly Release[];
+const NEWEST_FIRST = Object.keys(DEPLOYED_PRINTS).map(Number).toReversed() as readonly Release[];
 
 /**
  * Returns undefined unless a contract and its libraries have the code of one of `releases`. Known code alone proves
@@ -27,7 +27,7 @@ export async function knownCode(
   const code = await codeAt(address);
   const linked = LIBRARY_OF[name];
   for (const release of releases) {
-    const values = compareCode(CODE_PRINTS[release].deployed[name], code);
+    const values = compareCode(DEPLOYED_PRINTS[release][name], code);
     if (values === undefined) continue;
     const { library } = values;
     if (library === undefined || (linked && (await knownCode(linked, library, codeAt, [release])))) {

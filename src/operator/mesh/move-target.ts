@@ -9,7 +9,7 @@ import { fromHex0x, toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
 import { MESH_ADDRESSES } from "../../ledger/address-schema.js";
 import { type MeshAddresses, addressesAt } from "../../ledger/contracts.js";
-import { NEWEST_RELEASE, RELEASES, releaseOf } from "../../ledger/release.js";
+import { NEWEST_RELEASE, RELEASES, releaseOf, whyNoTarget } from "../../ledger/release.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { expectDeployable, expectFunds } from "./deployment-checks.js";
@@ -98,8 +98,12 @@ export async function forgetMoveTarget(operator: OperatorFolder): Promise<void> 
 async function continuedSuccessor(ledger: MeshLedger): Promise<MeshAddresses | undefined> {
   const { next } = ledger.places;
   if (next?.obstacle === undefined) return next?.addresses;
-  const isRenewed = next.obstacle.kind === "ended" && !RELEASES[await ledger.release()].namesAgain;
-  if (isRenewed) return addressesAt(next.anchor, ledger.endpoint.provider);
+  const { provider } = ledger.endpoint;
+  const isRenewed =
+    next.obstacle.kind === "ended" &&
+    !RELEASES[await ledger.release()].namesAgain &&
+    (await releaseOf(next.anchor, provider)) === NEWEST_RELEASE;
+  if (isRenewed) return addressesAt(next.anchor, provider);
   await expectReplaceable(ledger);
   return undefined;
 }
@@ -124,7 +128,7 @@ export async function expectReplaceable(ledger: MeshLedger): Promise<void> {
 /** Returns why contracts deployed by an earlier run cannot be reused; undefined if they can. */
 async function whyReplaced(ledger: MeshLedger, kept: MeshAddresses): Promise<string | undefined> {
   const release = await releaseOf(kept.anchor, ledger.endpoint.provider);
-  return release === NEWEST_RELEASE ? whyOutdated(ledger, kept, release) : `it has release ${release}`;
+  return whyNoTarget(release) ?? whyOutdated(ledger, kept);
 }
 
 /** Returns the parameters of the move, which are fixed when it begins. */

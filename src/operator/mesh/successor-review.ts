@@ -6,7 +6,7 @@ import { creationProblem } from "../../ledger/moves/creation-check.js";
 import { moveWindow, newestState, storedAddresses } from "../../ledger/moves/stored-state.js";
 import { checkSuccessor } from "../../ledger/moves/successor-check.js";
 import { expectLogsServed } from "../../ledger/node-history.js";
-import { RELEASES, type Release, releaseOf } from "../../ledger/release.js";
+import { RELEASES, type Release, whyNoTarget } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshLedger, rootNumber } from "../../committee/client/ledger.js";
 import { type MeshParameters, parametersAt } from "../../committee/client/parameters.js";
@@ -47,24 +47,22 @@ async function reviewAt(ledger: MeshLedger, anchor: string): Promise<ReviewedSuc
     });
   }
   if (verdict.kind !== "genuine") throw wrongSuccessor(anchor, verdict.reason);
-  const { release } = verdict;
+  const { release, deployedIn } = verdict;
+  const older = whyNoTarget(release);
+  if (older !== undefined) throw wrongSuccessor(anchor, older);
   // Members will need the successor's events since its deployment. When a naming is renewed, these may have been
   // pruned.
   if (ledger.places.next?.anchor === anchor) {
-    await expectLogsServed(ledger.endpoint, verdict.deployedIn, await provider.getBlockNumber());
+    await expectLogsServed(ledger.endpoint, deployedIn, await provider.getBlockNumber());
   }
   const problem =
-    (await creationProblem(provider, former.anchor, next, verdict)) ?? (await whyOutdated(ledger, next, release));
+    (await creationProblem(provider, former.anchor, next, deployedIn)) ?? (await whyOutdated(ledger, next));
   if (problem !== undefined) throw wrongSuccessor(anchor, problem);
   return { release, parameters: await parametersAt(contractsAt(next, provider).anchor) };
 }
 
-/** Returns why genuine contracts must not be named any more; undefined if they can be. */
-export async function whyOutdated(
-  ledger: MeshLedger,
-  next: MeshAddresses,
-  release: Release,
-): Promise<string | undefined> {
+/** Returns why genuine contracts of the newest release must not be named any more; undefined if they can be. */
+export async function whyOutdated(ledger: MeshLedger, next: MeshAddresses): Promise<string | undefined> {
   const { provider } = ledger.endpoint;
   const named = ledger.places.next;
   if (named?.anchor === next.anchor) {
@@ -77,7 +75,6 @@ export async function whyOutdated(
   if (copies.some(({ end }) => end !== 0n) || (await fleets.grantCount()) !== 0n) {
     return "it has the copies of a move that was given up";
   }
-  if (!RELEASES[release].guardsMoves) return undefined;
   if (Number((await anchor.currentRoot()).number) !== (await rootNumber(ledger)))
     return "it is bound to a replaced root key";
   const state = newestState(provider);
@@ -91,10 +88,8 @@ export async function whyOutdated(
 export async function lossesBy({ contracts, endpoint }: MeshLedger, anchor: string): Promise<readonly string[]> {
   const { fleets } = contractsAt(await addressesAt(anchor, endpoint.provider), endpoint.provider);
   const [{ end }, next] = await Promise.all([fleets.adoption(), contracts.fleets.nextIndex()]);
-  // From release 5 on, the first copied grant fixes the end, even at 0.
-  const isFixed =
-    end !== 0n ||
-    ((await fleets.grantCount()) !== 0n && RELEASES[await releaseOf(anchor, endpoint.provider)].ignoresPredecessor);
+  // The first copied grant fixes the end, even at 0.
+  const isFixed = end !== 0n || (await fleets.grantCount()) !== 0n;
   if (!isFixed || next <= end) return [];
   return [
     `warning      the move revokes the devices ${end} to ${next - 1n}, which were registered after its first copy: they have to be registered and enrolled again`,

@@ -17,6 +17,8 @@ import { LedgerSource } from "../../../src/ledger/source.js";
 import type { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { formatMeshFile, parseMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { abandonedLedger, assertNotMoving, withLedger } from "../../../src/committee/client/ledger.js";
+import { prepareMoveTarget } from "../../../src/operator/mesh/move-target.js";
+import type { OperatorFolder } from "../../../src/operator/mesh/operator-folder.js";
 import { NO_SUCCESSOR, SUCCESSOR } from "../../../src/operator/proposals/kinds/successor.js";
 import { openMeshSource } from "../../../src/committee/node/chain/mesh-source.js";
 import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
@@ -33,7 +35,7 @@ import {
   register,
   renewNaming,
 } from "../../contracts/move-fixture.js";
-import { type Deployer, newest, release1, release2, release3 } from "../../contracts/releases.js";
+import { type Deployer, newest, release1, release2, release3, release4 } from "../../contracts/releases.js";
 import { POLICY } from "../../contracts/shard-map-fixture.js";
 import { endpointOf } from "../support/chain.js";
 import { type MovingMesh, movingMesh } from "../support/moving-mesh.js";
@@ -153,20 +155,37 @@ function describeMove(releases: string, former: Deployer, successor: Deployer, m
       await removeScratchFolders();
     });
 
-    it("is approved and followed for good if it is genuine", async () => {
-      expect(await shown(next))
-        .to.contain(`of release ${releases}`)
-        .and.contain("parameters   unchanged");
+    if (successor === newest) {
+      it("is approved if it is genuine", async () => {
+        expect(await shown(next))
+          .to.contain(`of release ${releases}`)
+          .and.contain("parameters   unchanged");
+      });
+
+      it("stops blocking registrars if nobody completes the move", async () => {
+        expect(await registrarsGet()).to.equal("mesh-moving");
+        await from.on.networkHelpers.time.increase(31n * DAY);
+        expect(await registrarsGet()).to.equal("none");
+      });
+    } else {
+      it("is neither approved nor joined by members, since it is not of the newest release", async () => {
+        const reason = "moves a mesh only to release 5";
+        expect(await shown(next))
+          .to.match(/^wrong-successor/)
+          .and.contain(reason);
+        const { addresses, obstacle } = (await places()).next ?? {};
+        expect(addresses).to.equal(undefined);
+        expect(obstacle?.reason).to.contain(reason);
+        expect(await codeOf(withLedger(moving.file, expectNoFalseSuccessor))).to.equal("none");
+      });
+    }
+
+    it("is followed for good once it has taken over, also by a member without a snapshot", async () => {
       await complete();
       await replaceKeys();
       await from.on.networkHelpers.time.increase(365n * DAY);
       expect((await places()).current.addresses.anchor).to.equal(next.anchor.target);
-    });
-
-    it("stops blocking registrars if nobody completes the move", async () => {
-      expect(await registrarsGet()).to.equal("mesh-moving");
-      await from.on.networkHelpers.time.increase(31n * DAY);
-      expect(await registrarsGet()).to.equal("none");
+      expect(await startedAt(moving.file.rpc)).to.equal(2);
     });
 
     more();
@@ -202,6 +221,15 @@ function refusesLookAlikes(deployer: Deployer): void {
 }
 
 describeMove("1 -> 2", release1, release2, () => {
+  it("makes `mesh migrate` fail before it deploys, since no other successor can be named", async () => {
+    const preparing = withLedger(moving.file, (ledger) =>
+      prepareMoveTarget({} as OperatorFolder, ledger, { say: () => undefined }),
+    );
+    expect(await preparing.catch(({ code, message }: SwarmkeepError) => `${code}: ${message}`)).to.match(
+      /^successor-final: .*only to release 5/,
+    );
+  });
+
   it("does not keep a reader whose mesh file confirms only the first of two moves", async () => {
     await complete();
     await move(next, { deploy: release3(from.on) });
@@ -211,9 +239,11 @@ describeMove("1 -> 2", release1, release2, () => {
 
   it("needs no history once the mesh has moved on to contracts that keep the root CA's signature", async () => {
     await complete();
-    await move(await move(next, { deploy: release3(from.on) }));
+    const fourth = await move(await move(next, { deploy: release3(from.on) }), { deploy: release4(from.on) });
     dropLogs();
-    expect((await places()).all).to.have.length(4);
+    expect(await startedAt([proxy.url])).to.equal(4);
+    await move(fourth);
+    expect((await places()).all).to.have.length(5);
   });
 });
 
@@ -338,7 +368,7 @@ describeMove("2 -> 3", release2, release3, () => {
     expect(await codeOf(projected(0, { unmovedAnchor: moving.file.anchor }))).to.equal("none");
   });
 
-  it("blocks registrars after its time only while it can take over without their devices", async () => {
+  it("blocks registrars only while it can take over without their devices", async () => {
     await adoptAll(from, next);
     for (const i of [0, 1]) await register(next, i);
     await from.on.networkHelpers.time.increase(31n * DAY);
@@ -369,6 +399,14 @@ describeMove("2 -> 3", release2, release3, () => {
     expect((await places({ unmovedAnchor: moving.file.anchor })).all).to.have.length(1);
     const text = formatMeshFile({ ...moving.file, rpc: [proxy.url], confirmedAnchors: [next.anchor.target as string] });
     expect(await withLedger(parseMeshFile(text, "mesh.json"), async (ledger) => ledger.release())).to.equal(3);
+  });
+});
+
+describeMove("3 -> 4", release3, release4, () => {
+  it("blocks registrars until its naming lapses", async () => {
+    expect(await registrarsGet()).to.equal("mesh-moving");
+    await from.on.networkHelpers.time.increase(31n * DAY);
+    expect(await registrarsGet()).to.equal("none");
   });
 });
 

@@ -2,6 +2,7 @@
 import { expect } from "chai";
 import { getAddress, getBytes, id } from "ethers";
 
+import { addressesAt } from "../../../src/ledger/contracts.js";
 import { TransactionSender } from "../../../src/ledger/sender.js";
 import { type MeshLedger, assertNotMoving, openMeshLedger, withLedger } from "../../../src/committee/client/ledger.js";
 import { type Adoption, adoptAll, adoptLate, adoptionOf } from "../../../src/operator/mesh/adoption.js";
@@ -10,9 +11,10 @@ import type { OperatorFolder } from "../../../src/operator/mesh/operator-folder.
 import { whyOutdated } from "../../../src/operator/mesh/successor-review.js";
 import { CANCELLATION } from "../../../src/operator/proposals/kinds/cancellation.js";
 import { REKEY } from "../../../src/operator/proposals/kinds/rekey.js";
-import { DAY, FAR, ROOT_SECRET, SCOPES, type Mesh, officeOf, passProbation, word } from "../../contracts/mesh.js";
+import { DAY, FAR, ROOT_SECRET, SCOPES, type Mesh, officeOf, word } from "../../contracts/mesh.js";
 import {
   FIRST_BATCH,
+  adoptAll as copyAll,
   batchesOf,
   deploySuccessor,
   install,
@@ -46,8 +48,7 @@ function withMove(former: Deployer, successor?: Deployer): void {
   beforeEach(async () => {
     await moving.reset();
     ledger = await openMeshLedger(moving.file);
-    const addresses = ledger.places.next?.addresses;
-    if (addresses === undefined) throw new Error("the ledger names no successor");
+    const addresses = await addressesAt(await next.anchor.getAddress(), ledger.endpoint.provider);
     const sender = new TransactionSender({ endpoint: ledger.endpoint, wallet: walletOf(10), pollMs: 20 });
     said = [];
     adoption = adoptionOf(ledger, addresses, sender, { say: (text) => void said.push(text), Shards: ShardMapState });
@@ -184,7 +185,7 @@ describe("the records of a mesh that moves from contracts of release 4", () => {
     const addresses = ledger.places.next?.addresses ?? expect.fail("no successor");
     await next.anchor.permitCopy();
     await nameSuccessor(from, { anchor: from.stranger });
-    expect(await withLedger(moving.file, (now) => whyOutdated(now, addresses, 5))).to.contain("was given up");
+    expect(await withLedger(moving.file, (now) => whyOutdated(now, addresses))).to.contain("was given up");
   });
 
   it("are reported as missing if they changed just before the move, and ignored if they changed after it", async () => {
@@ -237,7 +238,7 @@ describe("the records of a mesh that moved to contracts of release 4", () => {
   withMove(release1, release4);
 
   it("are copied after the move if they restrict, once, and as long as the group keys are the same", async () => {
-    await adoptAll(adoption);
+    await copyAll(from, next);
     await takeOver();
     expect(await adoptLate(adoption)).to.deep.equal({ words: 0, lost: [], missing: [] });
     await revoke(from, [0], [1n << 9n]);
@@ -259,7 +260,7 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
   withMove(release1, release2);
 
   it("are reported if those contracts cannot copy them, until the registrar has repeated them", async () => {
-    await adoptAll(adoption);
+    await copyAll(from, next);
     await revoke(from, [0], [1n << 4n]);
     await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [0b11n << 5n]);
     await from.shards.connect(from.registrar).invalidate(1, 0, 3);
@@ -278,15 +279,20 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
 
     await next.revocations.connect(next.registrar).hold(FIRST_BATCH, [0], [0b11n << 5n]);
     await next.shards.connect(next.registrar).invalidate(1, 0, 3);
-    const again = adoptionOf(ledger, ledger.places.next?.addresses ?? ledger.addresses, adoption.sender, {
-      ...adoption,
-      Shards: ShardMapState,
-    });
+    const again = adoptionOf(
+      ledger,
+      await addressesAt(await next.anchor.getAddress(), ledger.endpoint.provider),
+      adoption.sender,
+      {
+        ...adoption,
+        Shards: ShardMapState,
+      },
+    );
     expect((await adoptLate(again)).lost).to.deep.equal(lost.slice(0, 1));
   });
 
   it("are reported also after the group keys were replaced", async () => {
-    await adoptAll(adoption);
+    await copyAll(from, next);
     await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
     await takeOver();
     await install(next, officeOf(next, 3n, 2n, ROOT_SECRET));
@@ -295,17 +301,6 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
     const { words, lost } = await adoptLate(adoption);
     expect(words).to.equal(0);
     expect(lost.join()).to.contain("`revoke --hold --device index:5`");
-  });
-
-  it("are complete for a move once a handover has replaced the members that exit", async () => {
-    for (const i of [0, 1]) await from.registry.connect(from.members[i]).exit();
-    await adoptAll(adoption);
-    for (const i of [2, 3, 4, 5]) await register(next, i);
-    expect(await migrate().catch((error: unknown) => error)).to.have.property("code", "migration-waits");
-    const committee = from.members.slice(2, 6).map(({ address }) => address);
-    await from.ceremony.install({ ...officeOf(from, 2n), committee });
-    await passProbation(from);
-    expect((await migrate()).to.release).to.equal(2);
   });
 });
 
