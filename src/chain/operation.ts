@@ -58,7 +58,7 @@ async function reportsOf(
   });
 }
 
-/** Tells the local node for how long its validator lets the chain idle. A node that is down, or older, never idles. */
+/** Tells the local node for how long its validator lets the chain idle. A node that is down never idles. */
 export async function consentToIdling(folder: NodeFolder, link: LinkClient, seconds: number): Promise<void> {
   const own = asReached(folder, { name: "", ...folder.identity });
   await link.ask(own, { method: "consent", params: seconds }).catch(() => undefined);

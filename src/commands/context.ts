@@ -6,7 +6,7 @@ import { type Command, Option } from "commander";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { shellWord } from "../base/statements/shell.js";
 import { type CommandContext, action, alignColumns } from "../terminal/command.js";
-import { storedRole } from "../terminal/compat/founder-role.js";
+import { storedRole } from "../terminal/founder-role.js";
 import {
   type NamedContext,
   contextNames,

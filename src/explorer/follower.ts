@@ -17,7 +17,7 @@ import { type Release, releaseOf } from "../ledger/release.js";
 import { pause } from "../base/runtime/clock.js";
 import { Chain } from "./chain.js";
 import type { CompanionAddresses } from "../base/runtime/mesh-file.js";
-import { migrateIndex } from "./compat/index-format.js";
+import { migrateIndex } from "./index-migration.js";
 import type { Database } from "./database.js";
 import { Decoder, type KnownMove, type MeshContracts } from "./decoding.js";
 import { Indexer } from "./indexer.js";

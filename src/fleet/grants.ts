@@ -4,7 +4,7 @@
  */
 import { ZeroAddress } from "ethers";
 
-import { expectRemedies } from "../committee/client/compat/older-contracts.js";
+import { expectRemedies } from "../committee/client/older-contracts.js";
 import { INTERFACES } from "../ledger/contracts.js";
 import type { Fleet, Grant, Projection } from "../ledger/projection.js";
 import { GRANT_COUNTING, RELEASES } from "../ledger/release.js";

@@ -8,7 +8,7 @@ import { BlockRanges } from "./block-ranges.js";
 import { LedgerError } from "./errors.js";
 import type { LedgerEvent } from "./events.js";
 import type { BlockId, HeaderLinks } from "./header-links.js";
-import { doubtfulChanges } from "./compat/false-naming.js";
+import { doubtfulChanges } from "./false-naming.js";
 import { MeshHistory, type MeshHistoryOptions } from "./mesh-history.js";
 import { Projection, type SavedProjection } from "./projection.js";
 import { provenLogs } from "./receipts/proven-logs.js";

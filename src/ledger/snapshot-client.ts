@@ -5,7 +5,6 @@
  */
 import { ZeroAddress } from "ethers";
 
-import { lacks } from "../base/compat/peer.js";
 import { type Bls, nobleBls } from "../base/crypto/bls.js";
 import { equalBytes } from "../base/crypto/bytes.js";
 import { g1FromEip2537 } from "../base/crypto/points.js";
@@ -62,7 +61,7 @@ export async function fetchSnapshot(options: SnapshotFetch): Promise<OpenedSnaps
   const failures: string[] = [];
   const failed = ({ name }: SnapshotServer, error: unknown): [] => {
     signal?.throwIfAborted();
-    failures.push(`${name}: ${lacks("snapshots", error) ? "its version has no snapshots" : (error as Error).message}`);
+    failures.push(`${name}: ${(error as Error).message}`);
     return [];
   };
   const common = signal === undefined ? {} : { signal };
@@ -94,7 +93,7 @@ function noSnapshot(failures: readonly string[]): SwarmkeepError {
   return new SwarmkeepError(`no member has sent a signed snapshot (${failures.join("; ")})`, {
     kind: "network",
     code: "no-snapshot",
-    advice: "Check that the members are reachable, and that a quorum of them runs a version that signs snapshots.",
+    advice: "Check that the members are reachable, and that a quorum of them is running.",
     details: { failures },
   });
 }

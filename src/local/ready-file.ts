@@ -7,7 +7,6 @@ import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { pause } from "../base/runtime/clock.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { lockHolder } from "../base/runtime/lock.js";
-import { isOfOlderHolder } from "./compat/ready-file.js";
 import type { ExplorerAddress } from "./explorer-links.js";
 
 const FILE = "ready.txt";
@@ -38,11 +37,10 @@ export async function awaitReady(folder: string): Promise<ExplorerAddress> {
   for (let absent = 0; absent < ABSENT_MILLISECONDS; await pause(POLL_MILLISECONDS)) {
     const holder = existsSync(folder) ? await lockHolder(folder) : undefined;
     const content = await readIfPresent(join(folder, FILE), MAXIMUM_BYTES);
-    const [pid, url, number, key] = new TextDecoder().decode(content).trim().split(" ");
+    const [, url, number, key] = new TextDecoder().decode(content).trim().split(" ");
     // Check that the current lock holder wrote the file, since a killed process leaves it behind. Compare the lock's
     // number, because process ids repeat in containers.
-    const isCurrent = number === undefined ? isOfOlderHolder(pid, holder) : Number(number) === holder?.number;
-    if (isCurrent && url !== undefined) return { url, key };
+    if (Number(number) === holder?.number && url !== undefined) return { url, key };
     absent = holder === undefined ? absent + POLL_MILLISECONDS : 0;
   }
   throw new SwarmkeepError(`no local mesh is running in ${folder}`, {

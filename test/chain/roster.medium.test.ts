@@ -190,10 +190,10 @@ describe("a change of a ledger's roster", () => {
       expect(obstacle(from, { forks: { bpo2: 9_000 } }, ...reports)).to.contain('the nodes of "c", "d", "e" run');
     });
 
-    it("until all remaining nodes can read it", () => {
+    it("until all remaining nodes know its forks, and for no other ability", () => {
       const reports = [report(b), report(c, { abilities: undefined }), report(d, { abilities: ["next-roster"] })];
       expect(obstacle(four, { remove: ["b"], add: [e] }, ...reports)).to.equal(undefined);
-      expect(obstacle(four, { coin }, ...reports)).to.contain('the nodes of "c" run');
+      expect(obstacle(four, { coin }, ...reports)).to.equal(undefined);
       expect(obstacle(four, { forks: { bpo1: 9_000 } }, ...reports)).to.contain('the nodes of "c", "d" run');
       expect(obstacle(five, { remove: ["c"] }, ...reports, report(e))).to.equal(undefined);
     });

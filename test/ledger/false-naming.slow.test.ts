@@ -13,7 +13,7 @@ import type { SwarmkeepError } from "../../src/base/runtime/errors.js";
 import { expectValidatorFleet } from "../../src/ca/node/candidacy.js";
 import { issuanceLedger, registeredDevice } from "../../src/ca/node/issuing/issuing.js";
 import { withLedger } from "../../src/committee/client/ledger.js";
-import { namingNotes } from "../../src/committee/client/compat/older-contracts.js";
+import { namingNotes } from "../../src/committee/client/older-contracts.js";
 import { NO_SUCCESSOR } from "../../src/operator/proposals/kinds/successor.js";
 import { DirectoryReader } from "../../src/custody/client/directory-reader.js";
 import { KeyTree } from "../../src/custody/core/key-tree.js";

@@ -126,8 +126,8 @@ describe("the start of a reader of the ledger", function () {
     return { name: "a member", get };
   }
 
-  const ofRelease: SnapshotServer = {
-    name: "an older member",
+  const withoutRoute: SnapshotServer = {
+    name: "a faulty member",
     get: () => Promise.reject(new SwarmkeepError("no such path", { kind: "usage", code: "not-found", advice: "" })),
   };
 
@@ -209,7 +209,7 @@ describe("the start of a reader of the ledger", function () {
       await serving(first),
       await serving(forged, secretOf(8n)),
       await serving(second, GROUP_SECRET, forged.content),
-      ofRelease,
+      withoutRoute,
       await serving(second),
     ];
     expect(await start({ members })).to.include({ origin: "swarm", from: 512 });
@@ -219,10 +219,10 @@ describe("the start of a reader of the ledger", function () {
   it("accepts only the keys of the generation in office, and names each cause if nothing is left", async () => {
     await mesh.ceremony.install(officeOf(mesh, 2n, 2n, secretOf(8n)));
     await rm(path);
-    const { code, message } = await errorOf(start({ members: [await serving(first), ofRelease] }));
+    const { code, message } = await errorOf(start({ members: [await serving(first), withoutRoute] }));
     expect(code).to.equal("history-missing");
     expect(message).to.include("a member: its snapshot is not signed by the keys of generation 2");
-    expect(message).to.include("an older member: its version has no snapshots");
+    expect(message).to.include("a faulty member: no such path");
     expect(message).to.match(/the node's history: the ledger endpoint \S+ lacks the history of block 1/);
     expect(await start({ members: [await serving(first, secretOf(8n))] })).to.include({ origin: "swarm" });
   });
@@ -585,7 +585,7 @@ describe("the start of a reader of the ledger", function () {
   it("reads the history if no member has a snapshot", async () => {
     await writeFile(path, "damaged");
     refuseBefore(proxy, 0);
-    expect(await start({ members: [ofRelease] })).to.include({ origin: "history" });
+    expect(await start({ members: [withoutRoute] })).to.include({ origin: "history" });
     expect((await stored()).hash).to.deep.equal(first.hash);
   });
 

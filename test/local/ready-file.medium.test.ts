@@ -27,8 +27,8 @@ describe("the wait for a local mesh", () => {
   });
 
   const KILLED = {
-    "of Swarmkeep 0.3.0": async (folder: string) =>
-      writeFileSync(join(folder, "ready.txt"), `${process.pid + 1} http://old\n`),
+    "that wrote no lock number": async (folder: string) =>
+      writeFileSync(join(folder, "ready.txt"), `${process.pid} http://old\n`),
     async "with the same id"(folder: string) {
       const lock = await takeLock(folder);
       await announceReady(folder, { url: "http://old", key: "old" });

@@ -6,7 +6,7 @@
  * processes that find the same stale claim cannot both take it.
  *
  * A claim names a kernel lock, `lock.RANDOM.live`, and is stale once that is free. It also identifies its process: some
- * file systems have no kernel locks, and older programs read and write only that part.
+ * file systems have no kernel locks.
  */
 import { randomBytes } from "node:crypto";
 import { link, readFile, readdir, rm, writeFile } from "node:fs/promises";

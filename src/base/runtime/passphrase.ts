@@ -9,7 +9,7 @@ import { dirname, join, resolve } from "node:path";
 import { decodeText } from "../statements/text.js";
 import { shellWord } from "../statements/shell.js";
 import { readLimited } from "./atomic-file.js";
-import { formerReading, isSealedUnder } from "./compat/former-passphrase.js";
+import { formerReading, isSealedUnder } from "./unnormalised-passphrase.js";
 import { SwarmkeepError, fileError } from "./errors.js";
 import { isOnReadOnlyMount, isOwnGroup } from "./volumes.js";
 

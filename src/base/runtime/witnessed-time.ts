@@ -3,10 +3,11 @@
  * "witnessed time", which advances with the process's monotonic clock. It adopts a jump in the system clock, or the
  * downtime between two runs, only after that difference has persisted.
  */
+import { stat } from "node:fs/promises";
+
 import * as v from "../encoding/schema.js";
 import { readIfPresent, writeAtomically } from "./atomic-file.js";
 import { type Clock, pause, steadySeconds } from "./clock.js";
-import { lastRun } from "./compat/last-run.js";
 import type { DataFolder } from "./data-folder.js";
 import type { Logger } from "./log.js";
 
@@ -101,4 +102,13 @@ async function readWitness(path: string): Promise<Witness | undefined> {
   } catch {
     return unknown;
   }
+}
+
+/**
+ * Estimates when the daemon last ran in a folder without a witnessed time. Versions before 0.4.0 stored none, but kept
+ * updating `finalised.json`.
+ */
+async function lastRun(folder: Pick<DataFolder, "file">, clock: Clock): Promise<number> {
+  const mark = await stat(folder.file("finalised.json")).catch(() => undefined);
+  return Math.min(mark?.mtimeMs ?? Infinity, clock.now()) / 1000;
 }

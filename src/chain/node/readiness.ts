@@ -7,7 +7,6 @@ import {
   type ChainNode,
   type Roster,
   type Step,
-  isPlain,
   isSameNode,
   nextRoster,
   quorumSize,
@@ -17,10 +16,11 @@ import {
 import { FORK_NAMES, scheduled } from "../rules.js";
 import type { PeerReport } from "./link.js";
 
-/** Stands for all changes other than the replacement of a node in a plain roster. */
-const NEXT_ROSTER = "next-roster";
-/** The kinds of change that this program can read, which its node reports. */
-export const ABILITIES: readonly string[] = [NEXT_ROSTER, ...FORK_NAMES];
+/**
+ * The kinds of change that this program can read, which its node reports. `next-roster` stands for all but forks: nodes
+ * of 0.7.0 wait for it before they change a plain roster.
+ */
+export const ABILITIES: readonly string[] = ["next-roster", ...FORK_NAMES];
 /** Reports are not taken at the same instant. */
 const LAG_BLOCKS = 3;
 
@@ -28,15 +28,14 @@ const among = (nodes: readonly ChainNode[], node: ChainNode): boolean => nodes.s
 const namesOf = (nodes: readonly ChainNode[]): string => nodes.map(({ name }) => quotedText(name)).join(", ");
 
 /**
- * Names the voting nodes of the next roster that answer, but whose program cannot read a step. A step needs only the
- * abilities that the present roster does not, so that nodes cannot prevent their removal by denying one.
+ * Names the voting nodes of the next roster that answer, but whose program does not know a fork that a step adds.
+ * Forks of the present roster do not count, so that nodes cannot prevent a change by denying one.
  */
 export function outdatedNodes(from: Roster, step: Step, reports: readonly PeerReport[]): string | undefined {
   const next = nextRoster(from, step);
   const forks = scheduled(next.forks).flatMap(([name]) => (from.forks?.[name] === undefined ? name : []));
-  const needed = "next" in step && isPlain(from) ? [NEXT_ROSTER, ...forks] : forks;
   const outdated = reports
-    .filter(({ node, abilities = [] }) => among(next.nodes, node) && needed.some((one) => !abilities.includes(one)))
+    .filter(({ node, abilities = [] }) => among(next.nodes, node) && forks.some((one) => !abilities.includes(one)))
     .map(({ node }) => node);
   return outdated.length === 0 ? undefined : `the nodes of ${namesOf(outdated)} run a Swarmkeep that cannot read it`;
 }

@@ -9,7 +9,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { hasPassphrase, readPassphrase } from "../../base/runtime/passphrase.js";
 import { visibleText } from "../../base/statements/text.js";
-import { shownRole } from "../../terminal/compat/founder-role.js";
+import { shownRole } from "../../terminal/founder-role.js";
 import { rolesWithin } from "../folders/nested.js";
 import { isStrayOfNode } from "../folders/node-entries.js";
 import { type RoleOption, chosenFolder, onlyFolder, withRoleOption } from "../folders/chosen-folder.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expectAnchor } from "../../ledger/anchor-check.js";
 import { Endpoint } from "../../ledger/endpoint.js";
 import { distinctEndpoints, quorumRule } from "../../ledger/endpoints/group.js";
-import { falseNaming } from "../../ledger/compat/false-naming.js";
+import { falseNaming } from "../../ledger/false-naming.js";
 import { expectFitNodes } from "../../ledger/node-check.js";
 import { NEEDED_BLOCKS, historyOfNode } from "../../ledger/node-history.js";
 import { LedgerSource } from "../../ledger/source.js";

@@ -6,7 +6,7 @@ import { type Command, Option } from "commander";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import type { CommandContext } from "../../terminal/command.js";
-import { storedRole } from "../../terminal/compat/founder-role.js";
+import { storedRole } from "../../terminal/founder-role.js";
 import { OWN_MESH } from "../../terminal/contexts.js";
 
 const ROLES = [

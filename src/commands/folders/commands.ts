@@ -10,7 +10,7 @@ import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { makeRedirectionPrivate } from "../../base/runtime/output.js";
 import { PASSPHRASE_VARIABLE, givenPassphrase, isSealed, readPassphrase } from "../../base/runtime/passphrase.js";
 import { type CommandContext, action, parseHex, warningsOf } from "../../terminal/command.js";
-import { shownRole } from "../../terminal/compat/founder-role.js";
+import { shownRole } from "../../terminal/founder-role.js";
 import { typedPassphrase } from "../../terminal/typed-passphrase.js";
 import type { ArchiveSource, Manifest } from "./archive.js";
 import { backUp } from "./backup.js";

@@ -27,7 +27,7 @@ import {
 import { isInvited } from "../../invitation/guest-folder.js";
 import { parseMember } from "../../operator/mesh/genesis.js";
 import { meshStatus } from "../../operator/mesh/mesh-status.js";
-import { shownRole } from "../../terminal/compat/founder-role.js";
+import { shownRole } from "../../terminal/founder-role.js";
 
 /** How many of the newest grants are searched for the registrar's grant. */
 const MOST_GRANTS = 256n;

@@ -3,7 +3,7 @@
  */
 import type { Command } from "commander";
 
-import { namingNotes } from "../../committee/client/compat/older-contracts.js";
+import { namingNotes } from "../../committee/client/older-contracts.js";
 import { keyStanding } from "../../committee/client/key-standing.js";
 import { parseMember } from "../../operator/mesh/genesis.js";
 import { withSender, withLedger } from "../../committee/client/ledger.js";

@@ -28,7 +28,7 @@ import { INTERFACES } from "../../ledger/contracts.js";
 import type { Endpoint } from "../../ledger/endpoint.js";
 import { transactionsIn } from "../../ledger/block-transactions.js";
 import { LedgerError, isTransientLedgerError } from "../../ledger/errors.js";
-import { expectNoFalseNaming } from "../../ledger/compat/false-naming.js";
+import { expectNoFalseNaming } from "../../ledger/false-naming.js";
 import { signatureBytes } from "../../ledger/points.js";
 import { hexNumber } from "../../ledger/source.js";
 import { makeFolder, readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";

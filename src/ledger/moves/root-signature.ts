@@ -1,6 +1,6 @@
 /**
  * Finds and verifies the root CA's signature over a successor's genesis. The signature covers the successor's address,
- * so no other contract can reuse it. For anchors that do not store it, see `compat/submitted-genesis.ts`.
+ * so no other contract can reuse it. For anchors that do not store it, see `submitted-genesis.ts`.
  */
 import { p256 } from "@noble/curves/nist.js";
 import { AbiCoder, type Provider, concat, dataSlice, keccak256 } from "ethers";

@@ -6,7 +6,7 @@ import { AbiCoder, type Provider, dataSlice, getAddress, keccak256 } from "ether
 
 import { BoundedMap } from "../../base/collections/bounded-map.js";
 import { USUAL_RANGE } from "../block-ranges.js";
-import { submittedGenesis } from "../compat/submitted-genesis.js";
+import { submittedGenesis } from "./submitted-genesis.js";
 import { CONTRACT_NAMES, type MeshAddresses } from "../contracts.js";
 import { RELEASES, type Release, isDowngrade, releaseOf } from "../release.js";
 import { ANCHOR_SLOTS } from "../storage-layout.js";

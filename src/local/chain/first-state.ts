@@ -1,5 +1,5 @@
 /** Fills an empty store: with a genesis block, or with the chain that earlier versions kept in anvil's own file. */
-import { readAnvilFile, replaceAnvilFile, storeMissing } from "../compat/anvil-file.js";
+import { readAnvilFile, replaceAnvilFile, storeMissing } from "./anvil-file.js";
 import type { SavedState } from "./blocks.js";
 import type { ChainStore } from "./chain-store.js";
 import { Engine, accountsOfDump } from "./engine.js";

@@ -4,7 +4,7 @@
  */
 import { AttestationLog__factory } from "../../../typechain-types/factories/AttestationLog__factory.js";
 import { KeyDirectory__factory } from "../../../typechain-types/factories/KeyDirectory__factory.js";
-import { expectNoFalseSuccessor } from "../../committee/client/compat/older-contracts.js";
+import { expectNoFalseSuccessor } from "../../committee/client/older-contracts.js";
 import type { TransactionSender } from "../../ledger/sender.js";
 import { type CompanionAddresses, type CompanionName, writeMeshFile } from "../../base/runtime/mesh-file.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";

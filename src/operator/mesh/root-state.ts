@@ -1,7 +1,7 @@
 /** The current root, as commands read it from the ledger. */
 import { toHex0x } from "../../base/encoding/hex.js";
 import type { X509Certificate } from "../../base/encoding/x509/x509.js";
-import { expectRemedies } from "../../committee/client/compat/older-contracts.js";
+import { expectRemedies } from "../../committee/client/older-contracts.js";
 import { RELEASES } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";

@@ -23,7 +23,7 @@ import { prepareTokens } from "../../../src/custody/vault/tokens.js";
 import { openKeys as openValidatorKeys } from "../../../src/daemon/settings.js";
 import { makeCode } from "../../../src/fleet/enrolment-code.js";
 import { announceReady } from "../../../src/local/ready-file.js";
-import { storedRole } from "../../../src/terminal/compat/founder-role.js";
+import { storedRole } from "../../../src/terminal/founder-role.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { consortium } from "../../chain/sites.js";
 import { PASSPHRASE, expectSentence } from "../../cli/command-line.js";

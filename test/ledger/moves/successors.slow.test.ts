@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 import { type Addressable, JsonRpcProvider, concat, getBytes, toBeHex } from "ethers";
 
-import { expectNoFalseSuccessor } from "../../../src/committee/client/compat/older-contracts.js";
+import { expectNoFalseSuccessor } from "../../../src/committee/client/older-contracts.js";
 import { MeshHistory } from "../../../src/ledger/mesh-history.js";
 import { Projection } from "../../../src/ledger/projection.js";
 import { encodeSnapshot, writeSnapshotFile } from "../../../src/ledger/snapshot.js";

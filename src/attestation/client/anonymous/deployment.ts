@@ -2,7 +2,7 @@
 import { AnonymousCredentials__factory } from "../../../../typechain-types/factories/AnonymousCredentials__factory.js";
 import { writeMeshFile } from "../../../base/runtime/mesh-file.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { expectNoFalseSuccessor } from "../../../committee/client/compat/older-contracts.js";
+import { expectNoFalseSuccessor } from "../../../committee/client/older-contracts.js";
 import { withLedger, withSender } from "../../../committee/client/ledger.js";
 import type { OperatorFolder } from "../../../operator/mesh/operator-folder.js";
 

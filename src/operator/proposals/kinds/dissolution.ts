@@ -5,7 +5,7 @@ import { ZeroAddress } from "ethers";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { formatEther } from "../../../base/statements/ether.js";
 import { when } from "../../../base/statements/time.js";
-import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
+import { expectRemedies } from "../../../committee/client/older-contracts.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { parseAddress } from "../../../ledger/address.js";
 import { expectInForce, halvesOf, readRoots } from "../../mesh/root-state.js";

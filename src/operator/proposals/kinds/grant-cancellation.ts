@@ -1,7 +1,7 @@
 /** Cancellations of grants: a registrar whose key is lost or stolen loses its grants, its names and its fleets. */
 import { ZeroAddress } from "ethers";
 
-import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
+import { expectRemedies } from "../../../committee/client/older-contracts.js";
 import { parseAddress } from "../../../ledger/address.js";
 import { isConsortium } from "../../../ledger/halt-notice.js";
 import { when } from "../../../base/statements/time.js";

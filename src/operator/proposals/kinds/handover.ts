@@ -3,7 +3,7 @@ import * as v from "../../../base/encoding/schema.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { visibleText } from "../../../base/statements/text.js";
 import { when } from "../../../base/statements/time.js";
-import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
+import { expectRemedies } from "../../../committee/client/older-contracts.js";
 import { type MeshLedger, assertNotMoving } from "../../../committee/client/ledger.js";
 import type { RepairApproval } from "../../../committee/core/repair.js";
 import { parseAddress } from "../../../ledger/address.js";

@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { ZeroAddress } from "ethers";
 
 import { toHex0x } from "../../../base/encoding/hex.js";
-import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
+import { expectRemedies } from "../../../committee/client/older-contracts.js";
 import { parseAddress } from "../../../ledger/address.js";
 import type { Grant } from "../../../ledger/projection.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";

@@ -1,5 +1,5 @@
 /** Re-keys: the committee generates new group keys. */
-import { namingNotes } from "../../../committee/client/compat/older-contracts.js";
+import { namingNotes } from "../../../committee/client/older-contracts.js";
 import { RELEASES } from "../../../ledger/release.js";
 import { when } from "../../../base/statements/time.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";

@@ -3,7 +3,7 @@ import { ZeroAddress, id } from "ethers";
 
 import * as v from "../../../base/encoding/schema.js";
 import { quotedText } from "../../../base/statements/text.js";
-import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
+import { expectRemedies } from "../../../committee/client/older-contracts.js";
 import { parseAddress } from "../../../ledger/address.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { when } from "../../../base/statements/time.js";

@@ -3,7 +3,7 @@ import { ZeroAddress } from "ethers";
 
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { when } from "../../../base/statements/time.js";
-import { expectRemedies } from "../../../committee/client/compat/older-contracts.js";
+import { expectRemedies } from "../../../committee/client/older-contracts.js";
 import { MAXIMUM_NUMBERS, grantsAndFleets, numbersOf, transferArguments } from "../../../fleet/grants.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { LIFETIME, ProposalKind, expiryOf, optionMissing, outdated } from "../proposal-kind.js";

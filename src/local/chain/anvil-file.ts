@@ -1,4 +1,4 @@
-/** Earlier versions kept the chain of a local mesh in anvil's own state file. */
+/** Reads anvil's own state file, in which earlier versions kept the chain of a local mesh. */
 import { open } from "node:fs/promises";
 
 import { writeAtomically } from "../../base/runtime/atomic-file.js";

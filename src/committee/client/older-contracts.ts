@@ -1,8 +1,8 @@
 /** Refusals and warnings for a mesh whose contracts are of an older release. */
-import { SwarmkeepError } from "../../../base/runtime/errors.js";
-import { falseNaming } from "../../../ledger/compat/false-naming.js";
-import { RELEASES } from "../../../ledger/release.js";
-import type { MeshLedger } from "../ledger.js";
+import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { falseNaming } from "../../ledger/false-naming.js";
+import { RELEASES } from "../../ledger/release.js";
+import type { MeshLedger } from "./ledger.js";
 
 /**
  * Refuses to deploy an add-on (companion) contract while an anchor older than release 4 names an invalid successor. The

@@ -2,10 +2,10 @@
  * Migrates the index of 0.6.0, format 15, to format 16, which marks routine rows. A rebuild would lose what the node has
  * pruned, and the attestation records that validators have deleted.
  */
-import type { Database } from "../database.js";
-import { type EventRow, argsOf } from "../records.js";
-import { isRoutineEvent } from "../routine.js";
-import { readMeta, writeMeta } from "../schema.js";
+import type { Database } from "./database.js";
+import { type EventRow, argsOf } from "./records.js";
+import { isRoutineEvent } from "./routine.js";
+import { readMeta, writeMeta } from "./schema.js";
 
 const PREVIOUS = "15/";
 /** Number of events that are in memory at a time. */

@@ -1,6 +1,6 @@
-/** The former name of the founder's role. */
+/** The two names of the founder's role. */
 
-/** For compatibility, folders, contexts and JSON store the founder's role as `operator`. */
+/** Folders, contexts and JSON store the role as `operator`. */
 const FOUNDER = { shown: "founder", stored: "operator" } as const;
 
 /** Returns the role that a value of `--role` means. */

@@ -7,18 +7,18 @@
  */
 import type { Provider } from "ethers";
 
-import { toHex0x } from "../../base/encoding/hex.js";
-import { SwarmkeepError } from "../../base/statements/errors.js";
-import { isRequirementChange } from "../attestation-rules.js";
-import { LedgerError } from "../errors.js";
-import type { LedgerEvent } from "../events.js";
-import type { MeshHistoryOptions } from "../mesh-history.js";
-import { type Naming, judgeNaming } from "../moves/place-reader.js";
-import { type MoveEvidence, type Places, placesOf } from "../places.js";
-import type { Projection } from "../projection.js";
-import { provenReading } from "../proven-places.js";
-import { RELEASES, releaseOf } from "../release.js";
-import { ANCHOR_SLOTS } from "../storage-layout.js";
+import { toHex0x } from "../base/encoding/hex.js";
+import { SwarmkeepError } from "../base/statements/errors.js";
+import { isRequirementChange } from "./attestation-rules.js";
+import { LedgerError } from "./errors.js";
+import type { LedgerEvent } from "./events.js";
+import type { MeshHistoryOptions } from "./mesh-history.js";
+import { type Naming, judgeNaming } from "./moves/place-reader.js";
+import { type MoveEvidence, type Places, placesOf } from "./places.js";
+import type { Projection } from "./projection.js";
+import { provenReading } from "./proven-places.js";
+import { RELEASES, releaseOf } from "./release.js";
+import { ANCHOR_SLOTS } from "./storage-layout.js";
 
 /** Returns an error if an anchor before release 4 names a successor that is not authenticated. @throws LedgerError */
 export async function falseNaming({ current, next }: Places, provider: Provider): Promise<SwarmkeepError | undefined> {

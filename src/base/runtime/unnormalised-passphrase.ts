@@ -1,9 +1,9 @@
 /** Opens folders that an earlier version sealed, which did not normalise passphrases. */
 import { join } from "node:path";
 
-import { readIfPresent } from "../atomic-file.js";
-import { SwarmkeepError } from "../errors.js";
-import { openSealer } from "../sealed-file.js";
+import { readIfPresent } from "./atomic-file.js";
+import { SwarmkeepError } from "./errors.js";
+import { openSealer } from "./sealed-file.js";
 
 /** Returns a passphrase file as earlier versions read it: UTF-8 without one final newline. */
 export function formerReading(content: Uint8Array): string {
