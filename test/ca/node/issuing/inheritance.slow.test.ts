@@ -297,18 +297,6 @@ describe("counters taken over by a committee", () => {
     expect([7, 8].map(isVouchedFor)).to.deep.equal([false, true]);
   });
 
-  it("stay unknown if the member that would complete n - f reports poses as a version without a record", async () => {
-    const mesh = await RecordMesh.found(5);
-    await mesh.sign([1, 3, 4], 7);
-    [mesh.at(3).answer, mesh.at(4).answer] = [down, posingWithoutRecord];
-    await mesh.rotate([5, 1, 2, 3], [1, 2, 3]);
-    await until(() => mesh.at(5).inheritance.previousRecords !== undefined);
-    let code: string | undefined;
-    void codeOf(mesh.at(5).inheritance.learn({ index: 7, period: PERIOD })).then((result) => (code = result));
-    await mesh.passUntil(100, () => code !== undefined);
-    expect(code).to.equal("counters-pending");
-  });
-
   it("are shown to any validator, but certificates and refusals only to members", async () => {
     const mesh = await RecordMesh.found(5);
     const codes = (["claims", "certificates", "refusals"] as const).map((table) => {

@@ -222,8 +222,7 @@ describe("the serials of a CRL", function () {
   it("do not become a long list of all possible ones because one member is away and another poses as old", async () => {
     [at(3).member.loses, at(4).member.lacks] = [CA_PATH.crlReport, CA_PATH.crlReport];
     ledger.flip("held", LARGE, 100);
-    await at(1).frost.sign(ledger.head, NEVER);
-    expect(at(1).list()).to.have.length(0);
+    expect(await codeOf(propose())).to.equal("reports-pending");
   });
 
   it("wait for the handover of records, but not until the last list expires", async () => {
