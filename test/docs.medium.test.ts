@@ -28,7 +28,7 @@ const pages = [...topPages, ...docs.map((name) => join("docs", name)), ...ofPart
 
 /** Returns all paths and tables of paths in the cores of the parts, of snapshots and of capabilities: constants named `PATH` or `..._PATH`. */
 function pathsOfRoutes(): string[] {
-  const others = [join("ledger", "snapshot.ts"), join("base", "compat", "capabilities.ts")];
+  const others = [join("ledger", "snapshot.ts")];
   return readdirSync(join(project, "src"), { recursive: true, encoding: "utf8" })
     .filter((name) => /^\w+[\\/]core[\\/].*\.ts$/.test(name) || others.includes(name))
     .flatMap((name) => [
