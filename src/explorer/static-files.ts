@@ -1,7 +1,7 @@
 /**
- * The built pages, read into memory at the start, so that requested paths are never used as paths on this machine. Each
- * file is stored both plain and compressed. File names contain a hash of the content, so browsers may cache them
- * permanently; the page itself is requested each time.
+ * The built pages, read into memory at the start, so that requested paths are never used as paths on this machine. A
+ * file is compressed when it is first requested in an encoding. File names contain a hash of the content, so browsers
+ * may cache them permanently; the page itself is requested each time.
  */
 import { readFileSync, readdirSync, statSync } from "node:fs";
 import { extname, join, relative, sep } from "node:path";
@@ -38,10 +38,23 @@ export function readStaticFiles(folder: string): ReadonlyMap<string, StaticFile>
   return new Map(
     files.map((path) => {
       const name = `/${relative(folder, path).split(sep).join("/")}`;
-      const plain = readFileSync(path);
-      const brotli = brotliCompressSync(plain, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } });
-      const type = TYPES[extname(path)] ?? "application/octet-stream";
-      return [name, { type, plain, brotli, gzip: gzipSync(plain), hashed: name.startsWith("/assets/") }];
+      return [name, staticFile(name, readFileSync(path))];
     }),
   );
+}
+
+function staticFile(name: string, plain: Buffer): StaticFile {
+  let brotli: Buffer | undefined;
+  let gzip: Buffer | undefined;
+  return {
+    type: TYPES[extname(name)] ?? "application/octet-stream",
+    plain,
+    get brotli(): Buffer {
+      return (brotli ??= brotliCompressSync(plain, { params: { [constants.BROTLI_PARAM_QUALITY]: 9 } }));
+    },
+    get gzip(): Buffer {
+      return (gzip ??= gzipSync(plain));
+    },
+    hashed: name.startsWith("/assets/"),
+  };
 }
