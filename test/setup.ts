@@ -1,7 +1,9 @@
 /** Mocha loads this file in each of its processes, before any test (`mocha` in package.json). */
-import { relative, resolve, sep } from "node:path";
+import { enableCompileCache } from "node:module";
+import { relative, sep } from "node:path";
 
 import { IS_LONG_RUN } from "./long-run.js";
+import { COMPILE_CACHE, SCRYPT_CACHE_OPTION } from "./program-caches.js";
 import "./property-seed.js";
 
 /**
@@ -15,17 +17,18 @@ const UNPROXIED =
 /** Longer than the timers and idle connections that end by themselves. */
 const EXIT_MILLISECONDS = 90_000;
 
+// Without `--parallel`, Mocha loads the test files before the global setup. Cached code makes coverage imprecise.
+if (process.env["NODE_V8_COVERAGE"] === undefined) enableCompileCache(COMPILE_CACHE);
+
 /** Sets the variables that Mocha's workers and the programs of tests inherit. */
 export function mochaGlobalSetup(): void {
   const { env } = process;
   env["NODE_ENV"] ??= "test";
-  // It cuts the start of each program by a fifth.
-  env["NODE_COMPILE_CACHE"] = resolve("cache/node");
+  env["NODE_COMPILE_CACHE"] = COMPILE_CACHE;
+  env["NODE_OPTIONS"] = `${env["NODE_OPTIONS"] ?? ""} ${SCRYPT_CACHE_OPTION}`;
   // The proxy of this machine remains for package managers.
   if (Object.keys(env).some((name) => /^https?_proxy$/i.test(name)))
     env["no_proxy"] = env["NO_PROXY"] = `${UNPROXIED},${env["no_proxy"] ?? env["NO_PROXY"] ?? ""}`;
-  if (!IS_LONG_RUN)
-    env["NODE_OPTIONS"] = `${env["NODE_OPTIONS"] ?? ""} --require ${JSON.stringify(resolve("test/cached-scrypt.cjs"))}`;
 }
 
 /** Fails a run whose process stays alive, since one forgotten socket would make it wait for ever. */

@@ -4,12 +4,13 @@ import { join } from "node:path";
 
 import { shiftedClock } from "../../scripts/tooling/test-clock.mjs";
 import type { Endpoint } from "../../src/ledger/endpoint.js";
+import { SCRYPT_CACHE_OPTION } from "../program-caches.js";
 
 const SKEWED_CLOCK = new URL("./skewed-clock.mjs", import.meta.url).href;
 
 /** Returns the environment for a process whose clock is ahead, or behind for negative seconds. Its children inherit it. */
 export const clockAhead = (seconds: number): Record<string, string> => ({
-  NODE_OPTIONS: `--import ${SKEWED_CLOCK}`,
+  NODE_OPTIONS: `${SCRYPT_CACHE_OPTION} --import ${SKEWED_CLOCK}`,
   SKEW: String(seconds),
 });
 

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 
 import { pem } from "../../src/base/encoding/pem.js";
 import { issue, rootsOf } from "../attestation/evidence/test-vendor.js";
+import { SCRYPT_CACHE_OPTION } from "../program-caches.js";
 import { BUILT_SOURCES } from "../tools.js";
 
 export interface SnpVendor {
@@ -24,7 +25,7 @@ export async function snpVendor(folder: string): Promise<SnpVendor> {
   const guest = [process.execPath, ...BUILT_SOURCES, fileURLToPath(new URL("snp-guest.ts", import.meta.url)), file];
   return {
     environment: {
-      NODE_OPTIONS: `--import ${new URL("test-root.mjs", import.meta.url).href}`,
+      NODE_OPTIONS: `${SCRYPT_CACHE_OPTION} --import ${new URL("test-root.mjs", import.meta.url).href}`,
       TEST_ROOT: [...rootsOf(root, "Milan").keys()].join(),
       // The compiled code of the changed program would replace that of the other scenarios.
       NODE_DISABLE_COMPILE_CACHE: "1",

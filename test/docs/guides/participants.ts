@@ -13,6 +13,7 @@ import { CHAIN } from "../../e2e/harness.js";
 import { forgetPid, watchPid } from "../../e2e/processes.js";
 import { MAIN } from "../../cli/command-line.js";
 import { finalisePromptly } from "../../e2e/prompt-finality.js";
+import { COMPILE_CACHE, SCRYPT_CACHE_OPTION } from "../../program-caches.js";
 import { type ByHand, type Readers, follow } from "./follow.js";
 import { ONLY_IN_PRODUCTION, ON_STORED_UP } from "./pages.js";
 import { stepsOf } from "./steps.js";
@@ -81,11 +82,14 @@ export async function deliverToken(tokens: string, serial: string, path: string)
   await writeFile(path, `${rows.find((row) => row.includes(serial))}\n`);
 }
 
-/** Returns a search path in which `swarmkeep` is the built program. */
+/** Returns a search path in which `swarmkeep` is the built program, with the caches that a terminal does not inherit. */
 export async function pathWithProgram(): Promise<string> {
   const programs = await scratchFolder();
-  const words = [process.execPath, MAIN].map(shellWord).join(" ");
-  await writeFile(join(programs, "swarmkeep"), `#!/bin/sh\nexec ${words} "$@"\n`, { mode: 0o755 });
+  const script = `#!/bin/sh
+export NODE_COMPILE_CACHE=${shellWord(COMPILE_CACHE)} NODE_OPTIONS="$NODE_OPTIONS "${shellWord(SCRYPT_CACHE_OPTION)}
+exec ${[process.execPath, MAIN].map(shellWord).join(" ")} "$@"
+`;
+  await writeFile(join(programs, "swarmkeep"), script, { mode: 0o755 });
   await writeFile(join(programs, "swarmkeep-as"), AS_ROLE, { mode: 0o755 });
   return [programs, process.env["PATH"]].join(delimiter);
 }

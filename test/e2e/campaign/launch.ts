@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
+import { COMPILE_CACHE } from "../../program-caches.js";
 import { TYPESCRIPT, hasTool, run } from "../../tools.js";
 import { noSlowNetwork } from "../network/slow-network.js";
 import { guarded } from "../processes.js";
@@ -41,7 +42,13 @@ export async function runIsolated(script: string, folder: string, ...words: stri
   // The library warns about each faulty endpoint.
   const node = [process.execPath, "--no-warnings", ...TYPESCRIPT];
   const child = spawn("unshare", [...NAMESPACES, ...INIT, ...node, script, folder, ...words], {
-    env: { PATH: process.env["PATH"], SWARMKEEP_LOG: process.env["SWARMKEEP_LOG"], HOME: scratch, TMPDIR: scratch },
+    env: {
+      PATH: process.env["PATH"],
+      SWARMKEEP_LOG: process.env["SWARMKEEP_LOG"],
+      HOME: scratch,
+      TMPDIR: scratch,
+      NODE_COMPILE_CACHE: COMPILE_CACHE,
+    },
     // In its own session, so that its priority applies to nothing else.
     detached: true,
     stdio: ["ignore", "inherit", "inherit"],
