@@ -34,9 +34,9 @@ describe("the way back after a jump of the time", () => {
       await registrar("shards generate --fleet 1");
       // Each device is named after its issuer.
       const devices = ["ed25519", "p256"];
-      for (const [i, name] of devices.entries()) {
-        await run(name, ["device", "init", at(`mesh/registrar/batches/lamps/devices/${i}`)]);
-      }
+      await Promise.all(
+        devices.map((name, i) => run(name, ["device", "init", at(`mesh/registrar/batches/lamps/devices/${i}`)])),
+      );
       await writeFile(at("reading"), "21 degrees");
       // Like a timer, repeat a pass that comes before the validators have signed their first lists.
       const work = async (name: string, phase: string, clock = {}): Promise<void> => {
@@ -46,27 +46,27 @@ describe("the way back after a jump of the time", () => {
           run(name, ["device", "seal", at("reading"), "--out", at(`${name}-${phase}`)], clock),
         );
       };
-      for (const name of devices) await work(name, "before");
+      await Promise.all(devices.map((name) => work(name, "before")));
       await stopEveryUp();
       await run("mesh", ["backup", "--role", "own-mesh", "--out", at("backup")]);
 
       const ahead = clockAhead(365 * 86_400);
       await up(["--data", at("mesh")], ahead);
       // The first device's own clock stays right. The second shares the clock of `up`.
-      await work("ed25519", "during");
-      await work("p256", "during", ahead);
+      await Promise.all([work("ed25519", "during"), work("p256", "during", ahead)]);
       await stopEveryUp();
 
       await run("mesh", ["restore", at("backup"), "--role", "own-mesh", "--replace"]);
       await up(["--data", at("mesh")]);
-      for (const name of devices) {
+      const expectRecovered = async (name: string): Promise<void> => {
         await work(name, "after");
         const verify = "verify -crl_check -CRLfile crl.pem -CAfile ca.crt tls.crt".split(" ");
         expect(execFileSync("openssl", verify, { cwd: at(`${name}-tls`), encoding: "utf8" })).to.equal("tls.crt: OK\n");
         for (const phase of ["before", "during", "after"]) {
           expect(await run(name, ["device", "open", at(`${name}-${phase}`), "--out", "-"])).to.equal("21 degrees");
         }
-      }
+      };
+      await Promise.all(devices.map(expectRecovered));
     });
   });
 });
