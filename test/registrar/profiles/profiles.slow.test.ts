@@ -196,7 +196,7 @@ describe("the profile of a registrar's fleet", () => {
     const { fleet, tokens } = await onboard(session, requestOf("changed", SITED));
     hasEnrolled = true;
     const { stderr } = await run("profile", "changed", "server");
-    expect(stderr).to.match(/cannot renew.*CoAP gateways.*stay valid.*undoes the change.*not-confirmed/);
+    expect(stderr).to.match(/cannot renew.*upgrade them too.*stay valid.*undoes the change.*not-confirmed/);
     expect(await uploadsOf(() => setProfile(session, { fleet, profile: SITED }))).to.deep.equal(["cells", "record"]);
     const bySerial = { ...SITED, subject: [{ attribute: "L", column: "serial" }] } as const;
     members.fault = "record";
