@@ -84,6 +84,7 @@ function requestsBy(wallet: Wallet, validator: AssembledValidator): Record<strin
   const choice = { fleetId, issued, issuer: "ed25519", uriName: false } as const;
   const tightened = { fleetId, manifestRoot: new Uint8Array(32) };
   const settings = { ...tightened, issued, settings: encodeCbor(new Map()) };
+  const recipient = getBytes(validator.parts.account);
   const map = { fleetId, subject: 0, version: 1 };
   const query = { view: "last", from: index, to: index + 1, since: 0, serial: null } as const;
   return {
@@ -91,7 +92,12 @@ function requestsBy(wallet: Wallet, validator: AssembledValidator): Record<strin
       fleetId,
       expiry,
       keys,
-      signature: sign(fleets, "PreSharedKeys", { fleetId, keysHash: keccak_256(encodeKeyList(keys)), expiry }),
+      recipient,
+      signature: sign(fleets, "PreSharedKeys", {
+        fleetId,
+        keysHash: keccak_256(encodeKeyList(keys, recipient)),
+        expiry,
+      }),
     }),
     "/v1/codes": encodeEnrolmentCodes({
       fleetId,

@@ -142,10 +142,7 @@ export interface PreSharedKeys {
   readonly keys: readonly { readonly index: number; readonly key: Uint8Array }[];
   /** The registrar's signature over the statement PreSharedKeys, 65 bytes. */
   readonly signature: Uint8Array;
-  /**
-   * The receiving validator's account, 20 bytes. Without it, one validator can replay the message to another
-   * (`fleet/compat/key-delivery.ts`).
-   */
+  /** The receiving validator's account, 20 bytes. Only messages that were stored before 0.4.0 lack it. */
   readonly recipient?: Uint8Array | undefined;
 }
 

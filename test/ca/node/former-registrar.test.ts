@@ -63,21 +63,23 @@ describe("data of a fleet's former registrar", () => {
 
   it("ignores a former registrar's channel keys, whatever their expiry", async () => {
     const sealer = await openSealer(join(folder, "kdf.json"), "a passphrase of a test", LIGHT_KDF);
+    const { address: account } = Wallet.createRandom();
+    const recipient = getBytes(account);
     const message = (by: Wallet, fill: number, expiry: number): Uint8Array => {
       const keys = [{ index: BASE, key: new Uint8Array(32).fill(fill) }];
-      const values = { fleetId: FLEET, keysHash: keccak_256(encodeKeyList(keys)), expiry };
+      const values = { fleetId: FLEET, keysHash: keccak_256(encodeKeyList(keys, recipient)), expiry };
       const signature = sign(by, statementDigest(context.separators.fleets, "PreSharedKeys", values));
-      return encodePreSharedKeys({ fleetId: FLEET, expiry, keys, signature });
+      return encodePreSharedKeys({ fleetId: FLEET, expiry, keys, signature, recipient });
     };
     const open = (): Promise<PskStore> => PskStore.open(folder, sealer, context, projection);
     const keyIn = (one: PskStore) => one.find(preSharedKeyIdentity(context.meshId, BASE))?.[0];
     const store = await open();
-    await store.take(message(thief, 1, 2 * NOW), status, NOW);
+    await store.take(message(thief, 1, 2 * NOW), status, NOW, account);
     expect(keyIn(store)).to.equal(1);
     transfer();
     expect(keyIn(store)).to.equal(undefined);
-    expect(await codeOf(store.take(message(thief, 1, 2 * NOW), status, NOW))).to.equal("not-registrar");
-    await store.take(message(heir, 2, NOW + 60), status, NOW);
+    expect(await codeOf(store.take(message(thief, 1, 2 * NOW), status, NOW, account))).to.equal("not-registrar");
+    await store.take(message(heir, 2, NOW + 60), status, NOW, account);
     expect([keyIn(store), keyIn(await open())]).to.deep.equal([2, 2]);
   });
 

@@ -14,7 +14,6 @@ import { LIGHT_KDF, openSealer } from "../../../src/base/runtime/sealed-file.js"
 import { JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { statementDigest } from "../../../src/base/statements/eip712.js";
 import { encodePreSharedKeys, keysHashOf } from "../../../src/ca/core/messages.js";
-import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { readDelivery } from "../../../src/ca/client/provisioning/keystore.js";
 import { type KeyedBatch, keyedPositions, release } from "../../../src/fleet/channel-keys/keyed-batch.js";
 import type { KeyMember } from "../../../src/fleet/channel-keys/members.js";
@@ -51,6 +50,20 @@ export async function keyWorld() {
   const wholeKeys = new Map<number, Uint8Array>();
   let now = NOW;
   const nowSeconds = (): number => now;
+  /** Returns a signed message without a recipient for each batch. @param owner the account for which the keys are derived */
+  const unaddressed = (owner: string): Promise<Uint8Array[]> =>
+    Promise.all(
+      batches.map(async ({ fleetId, batch, positions }) => {
+        const keys = positions.map((position) => {
+          const index = batch.facts.base + position;
+          return { index, key: validatorPreSharedKey(wholeKeys.get(index) as Uint8Array, meshId, getBytes(owner)) };
+        });
+        const values = { fleetId, keysHash: keysHashOf({ keys }), expiry: ++now + 600 };
+        const digest = statementDigest(context.separators.fleets, "PreSharedKeys", values);
+        return encodePreSharedKeys({ ...values, keys, signature: await signAsAccount(wallet, digest) });
+      }),
+    );
+
   return {
     projection,
     batches,
@@ -132,21 +145,13 @@ export async function keyWorld() {
       };
     },
 
-    /**
-     * Stores the keys of all batches at a member without a recipient, as a registrar before 0.4.0 did.
-     * @param owner the account for which the keys were derived
-     */
-    async storeUnaddressed(member: StoringMember, owner = member.account): Promise<void> {
-      for (const { fleetId, batch, positions } of batches) {
-        const keys = positions.map((position) => {
-          const index = batch.facts.base + position;
-          return { index, key: validatorPreSharedKey(wholeKeys.get(index) as Uint8Array, meshId, getBytes(owner)) };
-        });
-        const values = { fleetId, keysHash: keysHashOf({ keys }), expiry: ++now + 600 };
-        const digest = statementDigest(context.separators.fleets, "PreSharedKeys", values);
-        const body = encodePreSharedKeys({ ...values, keys, signature: await signAsAccount(wallet, digest) });
-        await member.request({ method: "POST", path: CA_PATH.preSharedKeys, body });
-      }
+    unaddressed,
+
+    /** Restarts a member with the keys of all batches in its folder, as it stored them before 0.4.0. */
+    async withUnaddressed(member: StoringMember, owner = member.account): Promise<StoringMember> {
+      for (const [i, body] of (await unaddressed(owner)).entries())
+        await sealer.write(join(member.folder, `${i}.sealed`), "pre-shared keys", body);
+      return this.member(member.account);
     },
 
     /** Runs one round of the registrar's daemon, a second after the previous one. */

@@ -110,17 +110,23 @@ describe("a round of channel keys", () => {
     await world.round([first]);
     const [post, other] = [postsTo(first)[0]!, members[1]!];
     expect(await codeOf(other.request(post))).to.equal("wrong-member");
-    for (const recipient of [undefined, getBytes(other.account)]) {
-      const body = encodePreSharedKeys({ ...decodePreSharedKeys(post.body as Uint8Array), recipient });
-      expect(await codeOf(other.request({ ...post, body }))).to.equal("not-registrar");
-    }
+    const body = encodePreSharedKeys({
+      ...decodePreSharedKeys(post.body as Uint8Array),
+      recipient: getBytes(other.account),
+    });
+    expect(await codeOf(other.request({ ...post, body }))).to.equal("not-registrar");
   });
 
-  it("keeps or restores a member's own keys against a later message without a recipient", async () => {
+  it("a member refuses channel keys without a recipient, which one that poses as old could pass on", async () => {
+    await world.addBatch();
+    const [body] = await world.unaddressed(account(6));
+    expect(await codeOf(first.request({ method: "POST", path: "/v1/psk", body }))).to.equal("wrong-member");
+  });
+
+  it("keeps or restores a member's own keys against a later stored message without a recipient", async () => {
     await world.addBatch();
     await world.round([first]);
-    const others = members.slice(0, 2);
-    for (const other of others) await world.storeUnaddressed(other, account(6));
+    const others = await Promise.all(members.slice(0, 2).map((one) => world.withUnaddressed(one, account(6))));
     expect(refused(others)).to.deep.equal([0, 2]);
     await world.round(others);
     expect(refused([...others, await world.member(account(2))])).to.deep.equal([0, 0, 0]);
@@ -142,7 +148,7 @@ describe("a round of channel keys", () => {
 
   it("continues with a batch that an earlier version has sent to more than f members", async () => {
     const { batch } = await world.addBatch();
-    for (const member of members.slice(0, 2)) await world.storeUnaddressed(member);
+    for (const i of [0, 1]) members[i] = await world.withUnaddressed(members[i]!);
     await rm(batch.file("psk", `released-by-${world.wallet.address.toLowerCase()}`));
     await world.round(members);
     expect(refused([await world.member(first.account), ...members.slice(1)])).to.deep.equal([0, 0, 0, 0]);
@@ -203,7 +209,7 @@ describe("a round of channel keys", () => {
 
   it("reports stored keys without a recipient as unconfirmed, not as blocking", async () => {
     await world.addBatch();
-    await world.storeUnaddressed(first);
+    await world.withUnaddressed(first);
     const [shortage] = shortagesOf(await world.round([answering(await world.member(first.account), "POST", lost)]), 1);
     expect(shortage?.blocksEnrolment).to.equal(false);
     expect(shortage?.message).to.contain("has 2 unconfirmed");

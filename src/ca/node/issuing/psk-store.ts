@@ -114,17 +114,17 @@ export class PskStore {
 
   /**
    * Stores keys of a fleet that its registrar signed.
-   * @param account of this validator; without it, every message that names a recipient is refused
+   * @param account of this validator. A message has to name it, since another member could pass on one that names nobody
    * @throws SwarmkeepError of kind `refused`
    */
-  async take(body: Uint8Array, signingStatus: SigningStatus, now: number, account?: string): Promise<number> {
+  async take(body: Uint8Array, signingStatus: SigningStatus, now: number, account: string): Promise<number> {
     const message = decodePreSharedKeys(body);
     const { fleetId, expiry, keys, signature, recipient } = message;
-    if (recipient !== undefined && toHex0x(recipient) !== account?.toLowerCase()) {
-      throw new SwarmkeepError(`these channel keys are for the validator ${toHex0x(recipient)}`, {
+    if (recipient === undefined || toHex0x(recipient) !== account.toLowerCase()) {
+      throw new SwarmkeepError(`these channel keys do not name this validator, ${account}`, {
         kind: "refused",
         code: "wrong-member",
-        advice: "Send each validator its own keys.",
+        advice: "Send each validator its own keys, with the present registrar.",
       });
     }
     const { keysHash, digest } = this.#digestOf(message);
@@ -137,10 +137,10 @@ export class PskStore {
     }
     expectOfRegistrar(signingStatus.projection, { fleetId, digest, signature, devices: keys }, "keys");
     const signer = recover(digest, signature);
-    const folder = recipient === undefined ? this.#folder : join(this.#folder, ADDRESSED);
+    const folder = join(this.#folder, ADDRESSED);
     // The file name includes the signer, because a new registrar may send the same keys as the previous one.
     const path = join(folder, `${fleetId}-${bytesToHex(keysHash.subarray(0, 16))}-${signer.slice(2)}.sealed`);
-    const from = { path, isAddressed: recipient !== undefined, expiry, hash: bytesToHex(keysHash) };
+    const from = { path, isAddressed: true, expiry, hash: bytesToHex(keysHash) };
     // Skip a message whose keys are all superseded. This also keeps a replayed message from replacing a newer file.
     if (keys.every(({ index }) => isNewerThan(this.#keys.get(signer)?.get(index)?.from, from))) return keys.length;
     await makeFolder(folder);

@@ -216,6 +216,8 @@ describe("requests to a validator", () => {
     expect(await ask(transfer(9n))).to.equal("done");
   });
 
+  const [recipient, account] = [new Uint8Array(20).fill(0x11), `0x${"11".repeat(20)}`];
+
   it("stores channel keys encrypted, and only from the registrar of their devices", async () => {
     const { signingStatus } = world();
     const scratch = await scratchFolder();
@@ -223,16 +225,16 @@ describe("requests to a validator", () => {
     const store = await PskStore.open(scratch, sealer, context, signingStatus.projection);
     const message = (by: typeof registrar, index: number, expiry = NOW + 60): Uint8Array => {
       const keys = [{ index, key: new Uint8Array(32).fill(5) }];
-      const fields = { fleetId: 1, keysHash: keccak_256(encodeKeyList(keys)), expiry };
+      const fields = { fleetId: 1, keysHash: keccak_256(encodeKeyList(keys, recipient)), expiry };
       const digest = statementDigest(context.separators.fleets, "PreSharedKeys", fields);
-      return encodePreSharedKeys({ fleetId: 1, expiry, keys, signature: sign(by, digest) });
+      return encodePreSharedKeys({ fleetId: 1, expiry, keys, signature: sign(by, digest), recipient });
     };
-    const ask = (body: Uint8Array) => codeOf(() => store.take(body, signingStatus, NOW));
+    const ask = (body: Uint8Array) => codeOf(() => store.take(body, signingStatus, NOW, account));
     expect(await ask(message(stranger, 3))).to.equal("not-registrar");
     expect(await ask(message(registrar, 256))).to.equal("unknown-device");
     expect(await ask(message(registrar, 3, NOW))).to.equal("expired");
     expect(await ask(message(registrar, 3))).to.equal("done");
-    const [sealed = ""] = (await readdir(scratch)).filter((name) => name.endsWith(".sealed"));
+    const [sealed = ""] = (await readdir(scratch, { recursive: true })).filter((name) => name.endsWith(".sealed"));
     const stored = await readFile(join(scratch, sealed));
     expectNoSecret(stored, [Buffer.alloc(32, 5)]);
   });
@@ -245,10 +247,10 @@ describe("requests to a validator", () => {
       const keys = indexes.map((index) => ({ index, key: new Uint8Array(32).fill(fill) }));
       const digest = statementDigest(context.separators.fleets, "PreSharedKeys", {
         fleetId: 1,
-        keysHash: keccak_256(encodeKeyList(keys)),
+        keysHash: keccak_256(encodeKeyList(keys, recipient)),
         expiry,
       });
-      return encodePreSharedKeys({ fleetId: 1, expiry, keys, signature: sign(registrar, digest) });
+      return encodePreSharedKeys({ fleetId: 1, expiry, keys, signature: sign(registrar, digest), recipient });
     };
     const messages = [
       message([3, 4], 1, NOW + 60),
@@ -259,13 +261,15 @@ describe("requests to a validator", () => {
     ];
     const keysOf = (store: PskStore) =>
       [3, 4, 5].map((index) => store.find(preSharedKeyIdentity(context.meshId, index))?.[0]);
-    const files = async () => (await readdir(scratch)).filter((name) => name.endsWith(".sealed")).length;
+    const files = async () =>
+      (await readdir(scratch, { recursive: true })).filter((name) => name.endsWith(".sealed")).length;
     const outcomes = new Set<string>();
     for (const order of [messages, messages.toReversed()]) {
-      for (const name of await readdir(scratch)) if (name.endsWith(".sealed")) await rm(join(scratch, name));
+      for (const name of await readdir(scratch, { recursive: true }))
+        if (name.endsWith(".sealed")) await rm(join(scratch, name));
       const store = await PskStore.open(scratch, sealer, context, signingStatus.projection);
-      for (const body of order) await store.take(body, signingStatus, NOW);
-      await store.take(messages[0] as Uint8Array, signingStatus, NOW);
+      for (const body of order) await store.take(body, signingStatus, NOW, account);
+      await store.take(messages[0] as Uint8Array, signingStatus, NOW, account);
       const [three, ...rest] = keysOf(store);
       expect(three).to.be.oneOf([3, 4]);
       expect(rest).to.deep.equal([1, 5]);
