@@ -31,7 +31,7 @@ const OPTIONAL_PARTS = ["shards", "sealing", "custody", "attestation"];
 const PROTOCOLS = ["est", "acme"];
 /** Folders that are divided into sides, such as `core` and `node`. */
 const PARTS = [...REQUIRED_PARTS, "issuer", ...PROTOCOLS, ...OPTIONAL_PARTS];
-const PURE_BASE = ["statements", "crypto", "encoding", "collections", "compat"];
+const PURE_BASE = ["statements", "crypto", "encoding", "collections"];
 
 interface Source {
   /** Below `src`. */

@@ -5,7 +5,7 @@
  */
 import type { Database } from "./database.js";
 
-/** Increased when tables change: an index that `compat` does not migrate is copied, and rebuilt from the chain. */
+/** Increased when tables change: an index that `index-migration.ts` does not migrate is copied, and rebuilt from the chain. */
 export const INDEX_FORMAT = 16;
 
 /**
