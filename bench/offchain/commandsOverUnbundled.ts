@@ -8,9 +8,10 @@ import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 
 import { MAIN } from "../../src/local/daemon-process.js";
-import { releasedProgram, releasedVersion } from "../../test/e2e/released-program.js";
+import { releasedProgram } from "../../test/e2e/released-program.js";
 import type { OffchainFigure } from "../figure.js";
 
+const UNBUNDLED = { version: "0.5.0", commit: "289f16ea60f4c3ba1a9e640a5144ba6fb3e3d59c", bundles: ["bundle"] };
 const ROUNDS = 21;
 const COMMANDS = {
   meshStatusOverUnbundled: ["mesh", "status", "--context", "local"],
@@ -26,7 +27,7 @@ async function timeOf(program: string, words: readonly string[], env: NodeJS.Pro
 }
 
 async function measure(): Promise<Record<string, number>> {
-  const released = await releasedProgram(releasedVersion("0.5.0"));
+  const released = await releasedProgram(UNBUNDLED);
   const folder = await mkdtemp(join(tmpdir(), "swarmkeep-bench-"));
   // Without this machine's variables: a compile cache or further root certificates would change the ratio.
   const env = { PATH: process.env["PATH"], HOME: folder };

@@ -2,9 +2,9 @@
  * `npm run soak -- --epochs 50 [--seed 7]`: rotations while members are killed.
  * `npm run soak -- --load 600`: rotations while all cores are busy for 600 s, and afterwards.
  * `npm run soak -- --faults 100 [--seed 7]`: the fault campaign on a consortium's ledger (test/e2e/campaign).
- * `npm run soak -- --consortium current`: organisations join and leave (test/e2e/consortium). With `0.4.0`, that version founds the mesh.
- * `npm run soak -- --upgrade 0.3.0`: a mixed committee with the program of that version (test/e2e/upgrade.scenario.test.ts).
- *   `guide` follows the upgrade guide on a stored mesh of `up`, and `all` runs every released version and the guide.
+ * `npm run soak -- --consortium`: organisations join and leave (test/e2e/consortium).
+ * `npm run soak -- --upgrade 0.7.0`: a mesh of that release is upgraded, and its agents renew (test/e2e/upgrade.scenario.test.ts).
+ * `npm run soak -- --upgrade-guide`: follows the upgrade guide on a stored mesh of `up`.
  * `npm run soak -- --contracts 500 [--seed 7]`: that many runs of the model of the contracts (test/contracts/system).
  * `npm run soak -- --issuance 200 [--seed 7]`: that many runs of the model of issuance (test/ca/node/model).
  * `npm run soak -- --matrix 5 [--seed 7]`: that many plans of the matrix of features, in its long form (test/matrix).
@@ -45,7 +45,8 @@ const options = {
   issuance: number,
   matrix: number,
   upgrade: { type: "string" },
-  consortium: { type: "string" },
+  "upgrade-guide": { type: "boolean" },
+  consortium: { type: "boolean" },
   units: { type: "boolean" },
   packages: { type: "boolean" },
   rebuild: { type: "boolean" },
@@ -61,6 +62,7 @@ const options = {
 };
 const {
   upgrade,
+  "upgrade-guide": upgradeGuide,
   consortium,
   units,
   packages,
@@ -82,7 +84,7 @@ for (const [name, value] of Object.entries(values)) {
   if (/^[1-9][0-9]{0,5}$/.test(value)) continue;
   refuse(`--${name} must be a whole number from 1 to 999999, not ${JSON.stringify(value)}`);
 }
-if (consortium !== undefined) await consortiumLife(consortium);
+if (consortium) await consortiumLife();
 else if (units) for (const name of ["swarmkeep-as", "units"]) runTests(`test/deploy/${name}.soak.ts`);
 else if (production) runTests("test/deploy/production.soak.ts");
 else if (otherParts) runTests("test/deploy/other-parts.soak.ts");
@@ -95,7 +97,8 @@ else if (npm) runTests("test/package/advice.soak.ts");
 else if (registrar) registrarApi();
 else if (districts) runTests("test/deploy/districts.soak.ts");
 else if (smallDevice) onMips();
-else if (upgrade !== undefined) await upgrades(upgrade);
+else if (upgrade !== undefined) await upgradeFrom(upgrade);
+else if (upgradeGuide) followUpgradeGuide();
 else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.slow.test.ts", "SYSTEM");
 else if (values.issuance !== undefined) model("issuance", "test/ca/node/model/model.slow.test.ts", "ISSUANCE");
 else if (values.matrix !== undefined) matrix(Number(values.matrix), Number(values.seed ?? 1));
@@ -123,11 +126,12 @@ async function campaign(faults, seed) {
   process.exitCode = report.violations.length === 0 ? 0 : 1;
 }
 
-async function consortiumLife(version) {
+async function consortiumLife() {
   const [other] =
     Object.entries({
       ...values,
       upgrade,
+      "upgrade-guide": upgradeGuide,
       units,
       packages,
       rebuild,
@@ -142,36 +146,34 @@ async function consortiumLife(version) {
       "small-device": smallDevice,
     }).find(([, value]) => value !== undefined) ?? [];
   if (other !== undefined) refuse(`--consortium excludes --${other}`);
-  if (version !== "current" && version !== "0.4.0")
-    refuse(`--consortium must be current or 0.4.0, not ${JSON.stringify(version)}`);
   await import("./typescript.mjs");
   const { campaignObstacle, runIsolated } = await import("../../test/e2e/campaign/launch.ts");
-  const { releasedProgram, releasedVersion } = await import("../../test/e2e/released-program.ts");
   const obstacle = await campaignObstacle();
   if (obstacle !== undefined) refuse(`the scenario cannot run: ${obstacle} (see docs/internals/tests.md)`);
-  const released = version === "current" ? [] : [await releasedProgram(releasedVersion(version))];
-  const folder = resolve("cache", "consortium", `${version}-${Date.now()}`);
+  const folder = resolve("cache", "consortium", String(Date.now()));
   mkdirSync(folder, { recursive: true });
   console.log(`The logs are written to ${folder}.`);
-  await runIsolated(resolve("test/e2e/consortium/scenario.ts"), folder, ...released);
+  await runIsolated(resolve("test/e2e/consortium/scenario.ts"), folder);
 }
 
-async function upgrades(wanted) {
-  const [other] = Object.keys(values);
+async function upgradeFrom(version) {
+  const [other] = [...Object.keys(values), ...(upgradeGuide ? ["upgrade-guide"] : [])];
   if (other !== undefined) refuse(`--upgrade excludes --${other}`);
   await import("./typescript.mjs");
-  const { RELEASED_VERSIONS, isInHistory } = await import("../../test/e2e/released-program.ts");
-  const choices = [...RELEASED_VERSIONS.map(({ version }) => version), "guide", "all"];
-  if (!choices.includes(wanted))
-    refuse(`--upgrade must be one of ${choices.join(", ")}, not ${JSON.stringify(wanted)}`);
-  const isWanted = (name) => wanted === name || wanted === "all";
-  const chosen = RELEASED_VERSIONS.filter(({ version }) => isWanted(version));
-  const absent = chosen.find((released) => !isInHistory(released));
+  const { ARM_RELEASE, LAST_RELEASE, isInHistory } = await import("../../test/e2e/released-program.ts");
+  if (version !== LAST_RELEASE.version)
+    refuse(`--upgrade must be ${LAST_RELEASE.version}, the last release, not ${JSON.stringify(version)}`);
+  const absent = [LAST_RELEASE, ARM_RELEASE].find((released) => !isInHistory(released));
   if (absent !== undefined)
     refuse(`this checkout's history lacks Swarmkeep ${absent.version}: run git fetch --unshallow`);
-  if (isWanted("guide") && !canShiftClock()) refuse("the guide's stored mesh needs its own clock: install libfaketime");
-  for (const { version } of chosen) runTests("test/e2e/upgrade.scenario.test.ts", { SWARMKEEP_SOAK_UPGRADE: version });
-  if (isWanted("guide")) runTests("test/e2e/upgrade-guide.soak.ts");
+  runTests("test/e2e/upgrade.scenario.test.ts", { SWARMKEEP_SOAK_UPGRADE: "1" });
+}
+
+function followUpgradeGuide() {
+  const [other] = Object.keys(values);
+  if (other !== undefined) refuse(`--upgrade-guide excludes --${other}`);
+  if (!canShiftClock()) refuse("the guide's stored mesh needs its own clock: install libfaketime");
+  runTests("test/e2e/upgrade-guide.soak.ts");
 }
 
 function operate(wanted) {

@@ -17,6 +17,7 @@ import { SoftwareTpm } from "../../src/demo/software-tpm.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { eventually } from "../e2e/waiting.js";
 import { TYPESCRIPT, run } from "../tools.js";
+import { LAST_RELEASE } from "../e2e/released-program.js";
 import { MinimalDebian, type Release } from "./minimal-debian.js";
 import { releasedPackages } from "./released-packages.js";
 
@@ -29,7 +30,10 @@ const FILES = {
 };
 const RELEASES: readonly Release[] = [12, 13];
 const PARTS = ["server", "engines", "agent", "agent-arm64"];
-const FORMER = { server: "0.6.0/swarmkeep_0.6.0_amd64.deb", agent: "0.6.0/swarmkeep-agent_0.6.0_amd64.deb" };
+const FORMER = {
+  server: `former/swarmkeep_${LAST_RELEASE.version}_amd64.deb`,
+  agent: `former/swarmkeep-agent_${LAST_RELEASE.version}_amd64.deb`,
+};
 const SITE = "swarmkeep-validator swarmkeep-chain";
 const AGENT_BYTES = 6_000_000;
 const HOME = "usr/lib/swarmkeep";
@@ -71,7 +75,7 @@ describe("the Debian packages, as built", function () {
       : await run(process.execPath, builder, undefined, 1_500);
     expect(built.code, built.stderr).to.equal(0);
     for (const [name, file] of Object.entries(FILES)) await shell(`dpkg-deb --extract ${file} ${name}`);
-    await shell(`cp --recursive "${await releasedPackages("0.6.0")}" 0.6.0`);
+    await shell(`cp --recursive "${await releasedPackages()}" former`);
 
     const env = { ...process.env, HOME: folder, SWARMKEEP_CONTEXTS: join(folder, "contexts") };
     mesh = spawn(process.execPath, ["dist/src/cli/main.js", "up"], { env, stdio: ["ignore", "pipe", "inherit"] });
@@ -316,7 +320,7 @@ describe("the Debian packages, as built", function () {
       await machine.run("swarmkeep-as device device renew");
     });
 
-    it("keep the device running in an upgrade from the agent of 0.6.0", async () => {
+    it("keep the device running in an upgrade from the agent of the last release", async () => {
       await machine.run("dpkg --purge swarmkeep-agent");
       await install(FORMER.agent);
       await machine.run("systemctl enable --now swarmkeep-device");
@@ -326,7 +330,7 @@ describe("the Debian packages, as built", function () {
       expect(await running()).to.equal("");
     });
 
-    it("restart a site in an upgrade from the server of 0.6.0", async () => {
+    it("restart a site in an upgrade from the server of the last release", async () => {
       await install(FORMER.server);
       // A site's units, with their sandboxes, but without a consortium.
       await machine.run(`for unit in ${SITE}; do

@@ -299,9 +299,8 @@ export class ScenarioMesh {
     });
   }
 
-  /** Checks the running validators, unless some may be of a released version, which fetches no CRLs. */
+  /** Checks the running validators. */
   async expectNewestLists(lag = 0): Promise<void> {
-    if (this.released !== undefined) return;
     const running = this.validators.filter(({ isUp, place }) => isUp && place.host === undefined);
     await expectNewestLists(
       running.map((one) => ({ port: one.place.port, isWorking: async () => (await one.health()).ok })),

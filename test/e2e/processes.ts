@@ -2,7 +2,7 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { closeSync, existsSync, openSync, readFileSync, rmSync } from "node:fs";
+import { closeSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -59,11 +59,8 @@ export interface Ended {
 }
 
 /** TEST_PROGRAM names a released program, and TEST_NODE another Node. */
-function programFor({ TEST_PROGRAM, TEST_NODE = process.execPath }: Record<string, string>): string[] {
-  if (TEST_PROGRAM === undefined) return [TEST_NODE, MAIN];
-  // Programs that have SQLite in WebAssembly write with it, as on Node 20, so that upgrades start from that engine's files.
-  const hasWebAssembly = existsSync(join(TEST_PROGRAM, "../../../../node_modules/node-sqlite3-wasm"));
-  return [TEST_NODE, ...(hasWebAssembly ? ["--no-experimental-sqlite"] : []), TEST_PROGRAM];
+function programFor({ TEST_PROGRAM = MAIN, TEST_NODE = process.execPath }: Record<string, string>): string[] {
+  return [TEST_NODE, TEST_PROGRAM];
 }
 
 export interface Command {

@@ -1,4 +1,6 @@
-/** Clients of a mesh that is upgraded: the agents of the release and of this version, and curl for EST. */
+/** Clients of a mesh that is upgraded: the agents of releases and of this version, and curl for EST. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -14,9 +16,9 @@ import { decodeCertsOnly } from "../../src/ca/core/x509/cms.js";
 import { run } from "../tools.js";
 import { type Fleet, SCOPE, makeFleet, openFrom } from "./devices.js";
 import type { ScenarioMesh } from "./harness.js";
-import { command, succeed } from "./processes.js";
+import { command, guarded, succeed } from "./processes.js";
 import type { ValidatorProcess } from "./validator-process.js";
-import { PASSPHRASE } from "./waiting.js";
+import { PASSPHRASE, eventually } from "./waiting.js";
 import { codeOf } from "../errors.js";
 
 /** A fleet that is eligible for X.509. */
@@ -39,9 +41,22 @@ export interface AgentDevice {
 /** Returns the next device of a fleet. */
 export type Devices = () => Promise<AgentDevice>;
 
-/** Registers a fleet with the release's commands. Its devices run the release's program. */
-export async function releasedDevices(mesh: ScenarioMesh, count: number): Promise<Devices> {
-  const registrar = join(mesh.folder, "released-registrar");
+export interface ReleasedDevice extends AgentDevice {
+  /** Returns what the program prints when a renewal is refused. */
+  complaint(): Promise<string>;
+}
+
+export const releasedRegistrar = (mesh: ScenarioMesh): string => join(mesh.folder, "released-registrar");
+
+/**
+ * Registers a fleet with the release's commands.
+ * @returns a function for the next device, which runs the release's program or the given one
+ */
+export async function releasedDevices(
+  mesh: ScenarioMesh,
+  count: number,
+): Promise<(program?: string) => Promise<ReleasedDevice>> {
+  const registrar = releasedRegistrar(mesh);
   const fleet = (...words: string[]): Promise<string> =>
     succeed(["fleet", ...words, "--data", registrar], mesh.released);
   await fleet("init", "--mesh", mesh.meshFile, "--fast-keystore");
@@ -53,17 +68,19 @@ export async function releasedDevices(mesh: ScenarioMesh, count: number): Promis
   await fleet("provision", "lamps", ...lot, "--device-passphrase-file", passphrase);
   await fleet("register", "lamps", `--quota=${POLICY.quota}`);
   let used = 0;
-  return async () => {
+  return async (program) => {
+    const environment = { ...mesh.released, ...(program && { TEST_PROGRAM: program }) };
     const position = String(used++);
     const path = join(mesh.folder, `released-device-${position}`);
-    const device = (...words: string[]): Promise<string> =>
-      succeed(["device", ...words, "--data", path], mesh.released);
+    const device = (...words: string[]): Promise<string> => succeed(["device", ...words, "--data", path], environment);
+    const complaint = async () => (await command(["device", "renew", "--data", path], environment).ended).stderr;
     await device("init", join(registrar, "batches", "lamps", "devices", position));
     return {
       path,
       request: (kind, key) => device(kind, "--alg", key),
+      complaint,
       async refusal() {
-        const { stderr } = await command(["device", "renew", "--data", path], mesh.released).ended;
+        const stderr = await complaint();
         return /\(([a-z-]+)\)$/m.exec(stderr)?.[1] ?? stderr;
       },
       prove: async (challenge) => Buffer.from(await device("prove", Buffer.from(challenge).toString("hex")), "hex"),
@@ -85,6 +102,58 @@ export async function currentDevices(mesh: ScenarioMesh, count: number, closers:
       prove: (challenge) => agent.prove(challenge),
     };
   };
+}
+
+/** A device with `swarmkeep-lite`, which runs all the time and renews its short certificates by itself. */
+export class SmallDevice {
+  readonly #certificate: string;
+  readonly #child: ChildProcess;
+  readonly #ended: Promise<unknown>;
+  #log = "";
+
+  private constructor(program: string, folder: string) {
+    const out = join(folder, "tls");
+    this.#certificate = join(out, "tls.crt");
+    this.#child = spawn(program, ["run", "--data", folder, "--out", out, "--verbose"], { stdio: "pipe" });
+    guarded(this.#child);
+    this.#ended = once(this.#child, "close");
+    for (const stream of [this.#child.stdout, this.#child.stderr])
+      stream?.on("data", (text) => (this.#log = `${this.#log}${text}`.slice(-4_000)));
+  }
+
+  /** Adds a fleet with the registrar of `releasedDevices`, joins with its token, and starts the agent. */
+  static async start(mesh: ScenarioMesh, program: string): Promise<SmallDevice> {
+    const [folder, list, tokens] = ["small", "small.csv", "small.token"].map((name) => join(mesh.folder, name)) as [
+      string,
+      string,
+      string,
+    ];
+    await writeFile(list, "Serial number\nR-1\n");
+    const terms = [`--scope=${SCOPE}`, "--lifetime=60s", "--quota=64", `--inventory=${list}`, `--out=${tokens}`];
+    await succeed(["fleet", "add", "routers", ...terms, "--data", releasedRegistrar(mesh)], mesh.released);
+    await writeFile(tokens, /^"R-1".*/m.exec(await readFile(tokens, "utf8"))?.[0] ?? "");
+    await eventually("the small device joins", async () => {
+      const { code, stderr } = await run(program, ["join", "--token-file", tokens, "--data", folder]);
+      return expect(code, stderr).to.equal(0);
+    });
+    return new SmallDevice(program, folder);
+  }
+
+  /** Waits for a certificate that the device does not have yet, and returns it in PEM. */
+  async renewed(): Promise<Buffer> {
+    const present = await eventually("the small device has its files", () => readFile(this.#certificate));
+    const leafIn = (chain: Buffer): string | undefined => String(chain).split("-----END")[0];
+    return eventually("the small device renews", async () => {
+      const next = await readFile(this.#certificate);
+      if (leafIn(next) === leafIn(present)) throw new Error(this.#log);
+      return next;
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#child.kill();
+    await this.#ended;
+  }
 }
 
 async function openssl(...words: string[]): Promise<string> {
@@ -138,11 +207,8 @@ export class EstDevices {
     const codes: string[] = [];
     for (const position of positions) codes[position] = await this.code(position);
     const enrolments = positions.map(async (position) => {
-      const answer = await persistently(async (attempt) => {
-        // 0.2.0 uses a code up with the first request.
-        const code = attempt === 1 ? codes[position] : await this.code(position);
-        return this.#post(member, "simpleenroll", position, "-u", `${this.index(position)}:${code}`);
-      });
+      const user = `${this.index(position)}:${codes[position]}`;
+      const answer = await persistently(() => this.#post(member, "simpleenroll", position, "-u", user));
       await writeFile(this.file(position, "pem"), certificateIn(answer));
     });
     await Promise.all(enrolments);
@@ -162,12 +228,11 @@ export class EstDevices {
     return (await giveCode(mesh.ledger, await mesh.clients(), mesh.registrar, batch, order)).code;
   }
 
-  /** Stores the new certificate if there is one. @param repeatsNames whether the request has the certificate's extensions */
-  async renew(member: ValidatorProcess, position: number, repeatsNames = true): Promise<Answer> {
+  /** Stores the new certificate if there is one. */
+  async renew(member: ValidatorProcess, position: number): Promise<Answer> {
     const [certificate, key] = [this.file(position, "pem"), this.file(position, "key")];
     const answer = await persistently(async () => {
-      const extensions = repeatsNames ? "copyall" : "none";
-      const repeated = ["-x509toreq", "-copy_extensions", extensions, "-in", certificate, "-signkey", key];
+      const repeated = ["-x509toreq", "-copy_extensions", "copyall", "-in", certificate, "-signkey", key];
       await openssl("x509", ...repeated, "-out", this.file(position, "csr"));
       return this.#post(member, "simplereenroll", position, "--cert", certificate, "--key", key);
     });
@@ -210,9 +275,9 @@ function certificateIn({ status, body }: Answer): string {
   return pem("CERTIFICATE", decodeCertsOnly(new Uint8Array(Buffer.from(body, "base64")))[0] as Uint8Array);
 }
 
-async function persistently(ask: (attempt: number) => Promise<Answer>): Promise<Answer> {
+async function persistently(ask: () => Promise<Answer>): Promise<Answer> {
   for (let attempt = 1; ; attempt++) {
-    const answer = await ask(attempt);
+    const answer = await ask();
     if (attempt === ATTEMPTS || (answer.status !== 429 && answer.status !== 503)) return answer;
     console.log(`      repeated after ${answer.status}: ${answer.body}`);
     await new Promise((resolve) => setTimeout(resolve, 5_000 * attempt));

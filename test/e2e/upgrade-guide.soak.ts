@@ -1,6 +1,6 @@
 /**
  * Scenario: a user follows the upgrade guide on a stored mesh of `swarmkeep up`. It takes minutes, so only
- * `npm run soak -- --upgrade guide` runs it.
+ * `npm run soak -- --upgrade-guide` runs it.
  */
 import { mkdir, readFile, rename } from "node:fs/promises";
 import { join } from "node:path";

@@ -1,7 +1,7 @@
 /**
- * Scenario: the program of a released version founds a mesh, whose members are then upgraded one at a time. Three of the
- * four sign, so with two of each version every signature needs both. It starts from the newest released version, or from
- * that of `npm run soak -- --upgrade VERSION`.
+ * Scenario: the program of the last release founds a mesh, whose members are then upgraded one at a time. Three of the
+ * four sign, so with two of each version every signature needs both. `npm run soak -- --upgrade 0.7.0` adds the devices
+ * whose programs take long to build: the small agent of that release, and the agent that 32-bit ARM devices keep.
  */
 import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
@@ -19,30 +19,28 @@ import { decodeCrl } from "../../src/ca/core/x509/x509-crl.js";
 import { decodeDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
 import { withSender } from "../../src/committee/client/ledger.js";
 import { withTool } from "../tools.js";
+import { approveAt } from "./approvals.js";
 import { OfflineVerifier, clientOf, untilRead } from "./devices.js";
 import { ON_DEMAND, rotate } from "./epochs.js";
 import { ScenarioMesh, tellLogsOnFailure } from "./harness.js";
-import { command, succeed } from "./processes.js";
-import { isInHistory, releasedProgram, releasedVersion } from "./released-program.js";
+import { succeed } from "./processes.js";
+import { ARM_RELEASE, LAST_RELEASE, isInHistory, releasedProgram, releasedSmallAgent } from "./released-program.js";
 import {
   type AgentDevice,
   type Devices,
   EstDevices,
   GROUP_KEYS,
   type GroupKey,
+  type ReleasedDevice,
+  SmallDevice,
   currentDevices,
   releasedDevices,
+  releasedRegistrar,
 } from "./upgrade-clients.js";
 import type { ValidatorProcess } from "./validator-process.js";
 import { eventually } from "./waiting.js";
 
-const OLD = releasedVersion(process.env["SWARMKEEP_SOAK_UPGRADE"]);
-/** 0.1.0 dates CRLs differently, so it cannot sign them with later versions (docs/operate/upgrade.md). */
-const SHARES_CRLS = OLD.version !== "0.1.0";
-/** 0.1.0 refuses an EST renewal that repeats the certificate's URI. */
-const REPEATS_NAMES = OLD.version !== "0.1.0";
-/** Profiles came with 0.7.0, so only earlier members and agents stand in their way. */
-const LACKS_PROFILES = /^0\.[1-6]\./.test(OLD.version);
+const IS_SOAK = process.env["SWARMKEEP_SOAK_UPGRADE"] !== undefined;
 const MEMBERS = 4;
 const ROUNDS = 6;
 /** EST devices that come to one member at once. */
@@ -51,25 +49,34 @@ const CROWD = 3;
 function scenario(): void {
   let mesh: ScenarioMesh;
   let est: EstDevices;
+  let small: SmallDevice | undefined;
+  let onArm: ReleasedDevice;
   let authority: X509Certificate;
   const fleets: Devices[] = [];
   /** For each fleet: the devices that have enrolled and renewed in the last round. */
   const [enrolled, renewed]: [AgentDevice[], AgentDevice[]] = [[], []];
   let rounds = 0;
   let earlierByEst: number[] = [];
-  let possibleSerials = 0;
+  let listedBefore = 0;
   let revokedSerials: string[] = [];
   const serials = new Set<string>();
   const closers: (() => unknown)[] = [];
   tellLogsOnFailure(() => mesh);
 
   before(async () => {
-    const release = await releasedProgram(OLD);
+    const release = await releasedProgram(LAST_RELEASE);
+    const extras = IS_SOAK && { arm: await releasedProgram(ARM_RELEASE), lite: await releasedSmallAgent(LAST_RELEASE) };
     mesh = await ScenarioMesh.found({ validators: MEMBERS, parameters: ON_DEMAND, release });
     // The later registrations wait until the members have this one too.
-    fleets.push(await releasedDevices(mesh, ROUNDS));
+    const released = await releasedDevices(mesh, ROUNDS + 1);
+    fleets.push(released);
     fleets.push(await currentDevices(mesh, ROUNDS, closers));
     est = await EstDevices.register(mesh, (1 + CROWD) * ROUNDS);
+    if (!extras) return;
+    small = await SmallDevice.start(mesh, extras.lite);
+    closers.push(() => small?.close());
+    onArm = await released(extras.arm);
+    await onArm.request("enroll", "bls");
   });
 
   after(async () => {
@@ -118,20 +125,17 @@ function scenario(): void {
   }
 
   async function expectEstRenewed(member: ValidatorProcess, position: number): Promise<void> {
-    const { status, body } = await est.renew(member, position, REPEATS_NAMES);
+    const { status, body } = await est.renew(member, position);
     expect(status, body).to.equal(200);
     await expectEstLeaf(position);
   }
 
-  /** The first member gets a crowd, for which this version signs in one round with the members that can. */
+  /** The first member gets a crowd, for which it signs in one round. */
   async function expectEstServed(): Promise<void> {
     const [first, last] = ends();
     const [lone = 0] = await est.enrol(last, 1);
     const [moved = 0, ...staying] = (earlierByEst = await est.enrol(first, CROWD));
     for (const position of [lone, ...earlierByEst]) await expectEstLeaf(position);
-    // Within the same second, 0.2.0 renews with the same serial and times, which is the same certificate.
-    const second = Math.floor(Date.now() / 1000);
-    await eventually("the next second has begun", async () => Date.now() >= 1000 * (second + 1) || undefined);
     await Promise.all([lone, ...staying].map((position) => expectEstRenewed(first, position)));
     await expectEstRenewed(last, moved);
   }
@@ -144,6 +148,15 @@ function scenario(): void {
       const text = await eventually(`validator ${member.place.number} serves EST`, () => est.authority(member));
       authority ??= new X509Certificate(text);
     }
+    await Promise.all([expectSmallServed(), expectOthersServed()]);
+  }
+
+  async function expectSmallServed(): Promise<void> {
+    if (small === undefined) return;
+    expect(new X509Certificate(await small.renewed()).verify(authority.publicKey)).to.equal(true);
+  }
+
+  async function expectOthersServed(): Promise<void> {
     for (const [fleet, next] of fleets.entries()) await expectAgentServed(next, fleet);
     rounds++;
     await expectEstServed();
@@ -164,7 +177,7 @@ function scenario(): void {
     const lines = (await succeed(words)).toLowerCase().split("\n");
     for (const { place } of mesh.validators) {
       const line = lines.find((one) => one.startsWith("validator") && one.includes(place.account.toLowerCase()));
-      expect(line).to.contain(` version ${place.number <= upgraded ? packageVersion() : OLD.shownAs} `);
+      expect(line).to.contain(` version ${place.number <= upgraded ? packageVersion() : LAST_RELEASE.version} `);
     }
   }
 
@@ -184,21 +197,17 @@ function scenario(): void {
   }
 
   /** Changes the profile of the released program's fleet, with this program on the same folder. */
-  async function changeProfile(profile: string): Promise<{ readonly code: number | null; readonly stderr: string }> {
+  async function changeProfile(profile: string): Promise<void> {
     const { provisioning } = await readDeviceFiles((enrolled[0] as AgentDevice).path);
     const words = ["fleet", "profile", String(provisioning.enrolment.fleetId), profile, "--yes"];
-    return command([...words, "--data", join(mesh.folder, "released-registrar")]).ended;
+    await succeed([...words, "--data", releasedRegistrar(mesh)]);
   }
+
+  const x509Of = async ({ path }: AgentDevice) => new X509Certificate((await readDeviceFiles(path)).x509 ?? "");
 
   it("serves both agents and EST with four old members", expectServed);
   it("serves both agents and EST with one new member", () => upgrade(1));
   it("serves both agents and EST with two new members", () => upgrade(2));
-
-  if (LACKS_PROFILES) {
-    it("refuses a profile while two members are old", async () => {
-      expect((await changeProfile("client")).stderr).to.contain("(members-outdated)");
-    });
-  }
 
   it("revokes devices of each kind with two members of each version", async () => {
     const agents = [...renewed];
@@ -214,11 +223,11 @@ function scenario(): void {
       await untilRead(mesh, receipt.blockNumber);
     }
     for (const device of agents) expect(await device.refusal()).to.equal("revoked");
-    for (const member of ends()) expect((await est.renew(member, position, REPEATS_NAMES)).body).to.contain("revoked");
+    for (const member of ends()) expect((await est.renew(member, position)).body).to.contain("revoked");
     for (const device of enrolled) await expectAccepted(device);
     revokedSerials = leaves.map(({ serial }) => Buffer.from(serial).toString("hex"));
-    if (SHARES_CRLS) await expectListedBy(mesh.validators);
-    if (SHARES_CRLS) possibleSerials = (await listedBy(mesh.validator(1))).length;
+    await expectListedBy(mesh.validators);
+    listedBefore = (await listedBy(mesh.validator(1))).length;
   });
 
   it("hands keys and records over to the next committee with two members of each version", async () => {
@@ -232,47 +241,65 @@ function scenario(): void {
   });
 
   it("serves both agents and EST with three new members", () => upgrade(3));
-  it("lists the revoked devices in the CRLs of three new members", () => expectListedBy(mesh.validators.slice(0, 3)));
 
-  it("renews under a profile only an agent that knows profiles, and the released one again once that is undone", async () => {
+  it("renews the released agent under a profile while one member is old", async () => {
     const device = enrolled[0] as AgentDevice;
-    const files = async () => (await readDeviceFiles(device.path)).x509 ?? "";
-    const purposes = async () => new X509Certificate(await files()).keyUsage;
-    const before = await files();
-    expect(await changeProfile("client")).to.include({ code: 0 });
-    if (LACKS_PROFILES) {
-      expect(await device.refusal()).to.equal("agent-outdated");
-      expect(await files()).to.deep.equal(before);
-    }
-    expect(await changeProfile("peer")).to.include({ code: 0 });
+    await changeProfile("client");
     await expectCertified(device, "renew", "bls");
-    expect(await purposes()).to.have.length(2);
-    expect(await changeProfile("client")).to.include({ code: 0 });
-    await succeed(["device", "renew", "--data", device.path]);
-    expect(await purposes()).to.deep.equal(["1.3.6.1.5.5.7.3.2"]);
-    expect(await changeProfile("peer")).to.include({ code: 0 });
-    await succeed(["device", "renew", "--data", device.path]);
+    expect((await x509Of(device)).keyUsage).to.deep.equal(["1.3.6.1.5.5.7.3.2"]);
+    await changeProfile("peer");
   });
 
   it("serves both agents and EST with four new members", () => upgrade(4));
 
-  it("lists no needless serials with four new members, and still the revoked certificates from before the upgrade", async () => {
-    // The versions before 0.3.0 kept no record of certificates, so all their possible serials stay listed.
-    // From 0.5.0 on, the list has only the issued serials before the upgrade too.
-    const shortened = ["0.3.0", "0.4.0"].includes(OLD.version) ? possibleSerials : possibleSerials + 1;
-    const most = ["0.1.0", "0.2.0"].includes(OLD.version) ? Infinity : shortened;
+  it("still lists the certificates that were revoked before, and no needless serials", async () => {
     for (const member of mesh.validators) {
       await eventually(`the list of validator ${member.place.number} is short`, async () =>
         expect(await listedBy(member))
-          .to.have.length.below(most)
+          .to.have.length.of.at.most(listedBefore)
           .and.include.members(revokedSerials),
       );
     }
   });
+
+  if (!IS_SOAK) return;
+
+  it(`renews the agent of ${ARM_RELEASE.version}`, () => expectCertified(onArm, "renew", "ed25519"));
+
+  it("makes that agent print what to install under a profile, and renews it once that is undone", async () => {
+    const { serialNumber } = await x509Of(onArm);
+    await changeProfile("client");
+    expect(await onArm.complaint())
+      .to.contain("(agent-outdated)")
+      .and.contain("Install the current agent, or on 32-bit ARM swarmkeep-lite.");
+    expect(await x509Of(onArm)).to.include({ serialNumber });
+    await changeProfile("peer");
+    await expectCertified(onArm, "renew", "bls");
+  });
+
+  it("lets that agent keep its X.509 certificate after a re-key, and renew it once the root has certified the keys", async () => {
+    const [{ groupKeys }, { serialNumber }] = [mesh.ledger.contracts, await x509Of(onArm)];
+    const [generation, statement] = [await groupKeys.generation(), join(mesh.folder, "rekey.json")];
+    const rekey = ["mesh", "rekey", `--data=${join(mesh.folder, "operator")}`];
+    await succeed([...rekey, `--out=${statement}`]);
+    await approveAt(mesh.validators, statement);
+    await succeed([...rekey, `--statement=${statement}`]);
+    await eventually("the keys are new", async () => (await groupKeys.generation()) > generation || undefined, 240);
+    await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
+    await eventually("the renewal is put off", async () =>
+      expect(await onArm.refusal()).to.equal("keys-not-certified"),
+    );
+    expect(await x509Of(onArm)).to.include({ serialNumber });
+    await mesh.certify();
+    await eventually("it renews", () => onArm.request("renew", "bls"));
+    const renewedLeaf = await x509Of(onArm);
+    expect(renewedLeaf.verify(authority.publicKey), "by the previous keys").to.equal(false);
+    expect(decodeDeviceCertificate(renewedLeaf.raw)).to.include({ generation: Number(generation) + 1 });
+  });
 }
 
-describe(`a mesh of Swarmkeep ${OLD.version} that is upgraded one member at a time`, function () {
+describe(`a mesh of Swarmkeep ${LAST_RELEASE.version} that is upgraded one member at a time`, function () {
   this.timeout(1_200_000);
-  if (isInHistory(OLD)) withTool("curl", "upgrades", () => withTool("openssl", "upgrades", scenario));
-  else it.skip(`this checkout's history lacks Swarmkeep ${OLD.version}: run git fetch --unshallow`);
+  if (isInHistory(LAST_RELEASE)) withTool("curl", "upgrades", () => withTool("openssl", "upgrades", scenario));
+  else it.skip(`this checkout's history lacks Swarmkeep ${LAST_RELEASE.version}: run git fetch --unshallow`);
 });

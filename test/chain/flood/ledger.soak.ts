@@ -18,7 +18,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { MAIN } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { guarded } from "../../e2e/processes.js";
-import { releasedProgram, releasedVersion } from "../../e2e/released-program.js";
+import { ARM_RELEASE, releasedProgram } from "../../e2e/released-program.js";
 import { eventually } from "../../e2e/waiting.js";
 import { run } from "../../tools.js";
 import { type FloodOptions, flood } from "../flood-load.js";
@@ -102,7 +102,8 @@ describe("a flooded ledger of a consortium", function () {
 
   before(async function () {
     skipWithout(this, "geth", "cometbft");
-    const released = await releasedProgram(releasedVersion("0.6.0"));
+    // The node of that release has no limit on floods, so it does all that a thief's node can.
+    const unlimited = await releasedProgram(ARM_RELEASE);
     [a, b, c, d, reader] = [await site("a"), await site("b"), await site("c"), await site("d"), await site("reader")];
     path = join(await scratchFolder(), "chain.json");
     const { roster } = await foundChain(path, {
@@ -113,8 +114,7 @@ describe("a flooded ledger of a consortium", function () {
       registrars: REGISTRARS.map(({ address }) => ({ account: address })) as never,
       parameters: CHAIN_PARAMETERS.consortium,
     });
-    // A node without the limit does all that a thief's can.
-    await Promise.all([...[a, b, c].map((one) => start(one)), start(d, released), start(reader, released)]);
+    await Promise.all([...[a, b, c].map((one) => start(one)), start(d, unlimited), start(reader, unlimited)]);
     const endpoint = new Endpoint({ url: urlOf(b), chainId: BigInt(roster.chainId) });
     honest = new TransactionSender({ endpoint, wallet: FOUNDER });
     cleanups.push(() => (honest.close(), endpoint.close()));
@@ -125,7 +125,7 @@ describe("a flooded ledger of a consortium", function () {
     await removeScratchFolders();
   });
 
-  it("names the source of a flood by a voting node of 0.6.0, which stays on the same chain", async () => {
+  it("names the source of a flood by a voting node without the limit, which stays on the same chain", async () => {
     const wallet = REGISTRARS.pop();
     for (const kind of STORED) {
       const thief = steal(d, { kinds: [kind], accounts: 0, isStingy: true }, wallet);

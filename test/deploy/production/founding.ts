@@ -81,19 +81,15 @@ export class Founding {
     const tokens = (name: string): string[] =>
       mesh.read("registrar", `/var/lib/swarmkeep-registrar/${name}`).split("\n");
     const rows = tokens("tokens.csv");
-    // The page of 0.6.0 has one fleet for both.
-    if (page.includes("gateways.csv")) {
-      writeFileSync(mesh.pathOn("registrar", "gateways.csv"), blockIn("csv", page).replace("M-001", "GW-1"));
-      await this.#follow("fleet add gateways");
-      rows.push(...tokens("gateway-tokens.csv"));
-    }
+    writeFileSync(mesh.pathOn("registrar", "gateways.csv"), blockIn("csv", page).replace("M-001", "GW-1"));
+    await this.#follow("fleet add gateways");
+    rows.push(...tokens("gateway-tokens.csv"));
     for (const [name, serial] of Object.entries({ gateway: "GW-1", device: "M-001" }))
       writeFileSync(mesh.pathOn(name, "token.txt"), `${rows.find((row) => row.includes(serial))}\n`);
     await this.#follow("device join");
     writeFileSync(mesh.pathOn("gateway", /\/etc\/nginx\/[\w./]+/.exec(page)?.[0] ?? ""), blockIn("nginx", page));
-    // The page of 0.6.0 has no such line.
-    const LINE = /`(worker_shutdown_timeout .*?)`/.exec(page)?.[1];
-    if (LINE !== undefined) await mesh.on("gateway").run('sed -i "1i $LINE" /etc/nginx/nginx.conf', { LINE });
+    const LINE = /`(worker_shutdown_timeout .*?)`/.exec(page)?.[1] ?? "";
+    await mesh.on("gateway").run('sed -i "1i $LINE" /etc/nginx/nginx.conf', { LINE });
     for (const unit of ["swarmkeep-reload", "swarmkeep-device"]) await this.#follow(unit);
     mesh.variables["NAME"] = /[\w.]+\.swarm\.internal/.exec((await this.#follow("device show")).join())?.[0] ?? "";
     await this.#follow("curl");

@@ -5,7 +5,7 @@ import { expect } from "chai";
 
 import { output } from "../../../scripts/tooling/packages/files.js";
 import { IN_PRODUCTION } from "../../docs/guides/pages.js";
-import { releasedVersion } from "../../e2e/released-program.js";
+import { LAST_RELEASE } from "../../e2e/released-program.js";
 import { MACHINES, SITES, pageCommand } from "../production-page.js";
 import { releasedPackages } from "../released-packages.js";
 import {
@@ -23,7 +23,7 @@ import { Guide } from "./guide.js";
 import { ProductionMesh } from "./mesh.js";
 import { roleOf } from "./roles.js";
 
-const { version: FORMER, commit: COMMIT } = releasedVersion();
+const { version: FORMER, commit: COMMIT } = LAST_RELEASE;
 const SERVERS = ["founder", ...GUESTS];
 const LOST = "west";
 const OTHER_SITES = SITES.filter((name) => name !== LOST);
@@ -53,7 +53,7 @@ describe(`the upkeep of a mesh that ${FORMER} has founded`, function () {
 
   it("founds the mesh by the page and with the packages of that version", async () => {
     const page = output("git", ["show", `${COMMIT}:${IN_PRODUCTION}`]);
-    await new Founding(mesh, page).followAll(await releasedPackages(FORMER, ["server", "agent", "engines"]));
+    await new Founding(mesh, page).followAll(await releasedPackages(["server", "agent", "engines"]));
     expect(Object.values(await versions())).to.deep.equal(SITES.map(() => FORMER));
   });
 

@@ -14,8 +14,6 @@ export class Organisation {
   readonly passphrase: string;
   readonly node: Service;
   readonly validator: Service;
-  /** The installed program; undefined for this checkout's. */
-  program: string | undefined;
 
   /** @param folders `homes` for its home folder, and `logs` for those of its daemons */
   constructor(name: string, host: Host, folders: { readonly homes: string; readonly logs: string }) {
@@ -77,7 +75,6 @@ export class Organisation {
   }
 
   #environment(): Record<string, string> {
-    const program = this.program === undefined ? {} : { TEST_PROGRAM: this.program };
-    return { HOME: this.home, SWARMKEEP_PASSPHRASE: this.passphrase, ...program };
+    return { HOME: this.home, SWARMKEEP_PASSPHRASE: this.passphrase };
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The life of a consortium, by the commands of docs/options/join-and-leave.md: `npm run soak -- --consortium VERSION`.
- * Runs in namespaces of its own. Its arguments are the folder for logs, and the released program that founds the mesh, if any.
+ * The life of a consortium, by the commands of docs/options/join-and-leave.md: `npm run soak -- --consortium`.
+ * Runs in namespaces of its own. Its argument is the folder for logs.
  */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
@@ -16,7 +16,7 @@ import { eventually } from "../waiting.js";
 import { Devices } from "./devices.js";
 import { Organisation } from "./organisation.js";
 
-const [logs = "", released] = process.argv.slice(2);
+const [logs = ""] = process.argv.slice(2);
 /** The preset with shorter times, so that a list would expire within a step, and handovers can follow each other. */
 const PARAMETERS: MeshParameters = {
   ...CHAIN_PARAMETERS.consortium,
@@ -26,8 +26,6 @@ const PARAMETERS: MeshParameters = {
   phaseSeconds: 45,
   probationSeconds: 100,
   probationHeads: 1,
-  // Released contracts have no handover on request, so the scenario waits for the ends of epochs.
-  ...(released !== undefined && { epochSeconds: 120, probesPerEpoch: 3 }),
 };
 const WAIT_SECONDS = 600;
 const PAUSED = /no ledger endpoint answers|your node does not run/;
@@ -81,9 +79,7 @@ async function untilWorking(all: readonly Organisation[], asking = east): Promis
       active.flatMap(({ problem }) => problem ?? []),
       [],
     );
-    // A released program names operators only for the founder.
-    if (asking.program === undefined)
-      assert.deepEqual(active.map(({ operatorName }) => operatorName).toSorted(), names);
+    assert.deepEqual(active.map(({ operatorName }) => operatorName).toSorted(), names);
     return true;
   };
   await eventually(`${names.join(", ")} work`, look, WAIT_SECONDS);
@@ -108,7 +104,6 @@ async function despitePause(one: Organisation, line: string): Promise<string> {
 }
 
 async function requestHandover(proposer: Organisation, operators: readonly Organisation[]): Promise<void> {
-  if (released !== undefined) return;
   await proposer.run(`mesh handover ${MESH} --out ~/handover.json`);
   await approve(operators, proposer.file("handover.json"), /ends early/);
   await proposer.run(`mesh handover --statement ~/handover.json ${MESH}`);
@@ -197,10 +192,9 @@ async function loseDisk(): Promise<void> {
   await untilWorking(lasting);
 }
 
-async function upgrade(all: readonly Organisation[]): Promise<void> {
+async function restart(all: readonly Organisation[]): Promise<void> {
   for (const one of all) {
     await one.stop();
-    one.program = undefined;
     one.node.start();
     one.validator.start();
     await untilWorking(all, one);
@@ -220,14 +214,11 @@ async function step(name: string, work: () => Promise<void>): Promise<void> {
   say(`${name}: ${took} s; ${figures}; no CRL had less than ${devices.leastSecondsLeft} s left`);
 }
 
-for (const one of founders) one.program = released;
 await step("four organisations found a mesh", found);
-// Nodes of the released version cannot change their number.
-if (released !== undefined) await step("all upgrade from the released version", () => upgrade(founders));
 await step("a fifth joins", join);
 await step("the founder hands the root on", handRootOn);
 await step("the founder leaves", leave);
 await step("a disk is lost", loseDisk);
-await step("all restart one by one, as for an upgrade", () => upgrade(lasting));
+await step("all restart one by one, as for an upgrade", () => restart(lasting));
 // The kernel ends all other processes of the namespace.
 process.exit();
