@@ -49,6 +49,7 @@ import {
   encodePartialAnswer,
   encodeShareAnswer,
 } from "../../src/committee/core/api.js";
+import { CHAIN_PATH } from "../../src/ca/core/roots/document-paths.js";
 import { decodeRevokeRequest, decodeSignedRevocation, encodeIssueAnswer } from "../../src/ca/core/messages.js";
 import { ATTESTATION_PATH } from "../../src/attestation/core/paths.js";
 import { policyHeaders } from "../../src/attestation/core/policy-news.js";
@@ -259,6 +260,7 @@ export class Validator {
     }
     if (call.path === CA_PATH.revoke) return { body: this.#revoke(call) };
     if (call.path === CA_PATH.revocations) return { body: this.#submit(call.body) };
+    if (path === CHAIN_PATH.chain) throw refused("no-root-document", "there is no chain");
     throw refused("not-found", `nothing is at ${call.path}`, {});
   }
 

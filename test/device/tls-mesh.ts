@@ -4,6 +4,7 @@ import { AHEAD } from "../../src/ca/core/ahead.js";
 import { PATH } from "../../src/committee/core/api.js";
 import { ATTESTATION_PATH } from "../../src/attestation/core/paths.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
+import { CHAIN_PATH } from "../../src/ca/core/roots/document-paths.js";
 import { SHARD_PATH } from "../../src/shards/core/paths.js";
 import { type RunningServer, type Route, startServer } from "../../src/base/net/server.js";
 import { type TlsIdentity, tlsIdentity } from "../../src/base/net/tls-identity.js";
@@ -49,6 +50,7 @@ function routesOf(validator: Validator): Route[] {
     route("GET", CA_PATH.bundle),
     route("GET", CA_PATH.authority),
     route("GET", CA_PATH.link),
+    route("GET", CHAIN_PATH.chain),
     route("GET", CA_PATH.crl),
     route("GET", CA_PATH.drlHead),
     route("GET", `${ATTESTATION_PATH.appraisalPolicy}/:digest`),
@@ -73,6 +75,7 @@ function routesOf(validator: Validator): Route[] {
 export async function startTlsMesh(n = 4, further: (mesh: TestMesh) => Route[] = () => []): Promise<TlsMesh> {
   const mesh = await TestMesh.create(n, new RealClock());
   const shared = further(mesh);
+  const isOwn = ({ method, path }: Route): boolean => !shared.some((one) => one.method === method && one.path === path);
   const identities = await Promise.all(
     mesh.validators.map(({ tlsKey }) => tlsIdentity(tlsKey.export({ format: "der", type: "pkcs8" }))),
   );
@@ -82,7 +85,7 @@ export async function startTlsMesh(n = 4, further: (mesh: TestMesh) => Route[] =
         port: 0,
         identity: identities[i] as TlsIdentity,
         preSharedKey: (identity) => validator.preSharedKeys.get(identity) ?? null,
-        routes: [...routesOf(validator), ...shared],
+        routes: [...routesOf(validator).filter(isOwn), ...shared],
         log: silentLogger,
         limits: UNHURRIED,
         explain: (error) =>
