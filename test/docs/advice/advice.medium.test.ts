@@ -58,7 +58,9 @@ describe("advice", () => {
     const isVariable = (name: string): boolean =>
       variables.ofProgram.has(name) || (isPage && variables.ofTests.has(name));
     const isOfRunner = ({ word }: Fault): boolean =>
-      FOR_CONTRIBUTORS.test(file) && word.startsWith("--") && (scriptHas("test", word) || scriptHas("soak", word));
+      FOR_CONTRIBUTORS.test(file) &&
+      word.startsWith("--") &&
+      ["test", "test:gate", "soak"].some((script) => scriptHas(script, word));
     return textsOf(file, content, wanted).flatMap((text) => [
       ...(OTHER_PROGRAMS.test(file) ? [] : checker.faultsIn(text, origin).filter((fault) => !isOfRunner(fault))),
       ...unknownNamesIn(text, isVariable),

@@ -9,7 +9,11 @@ const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string
 
 /** Returns whether the last program of a script declares an option. Those of other programs are accepted. */
 export function scriptHas(script: string, option: string): boolean {
-  const file = /(scripts\/tooling\/\w+\.mjs|src\/demo\/\w+\.js)[^&]*$/.exec(scripts[script] ?? "")?.[1];
+  if (script === "test") return ["--grep", "--bail", "--parallel"].includes(option);
+  const command = scripts[script === "test:all" ? "test:gate" : script] ?? "";
+  const file = /(scripts\/tooling\/(?:gate\/main\.ts|\w+\.mjs)|src\/demo\/\w+\.js)(?!.*gate\/main)[^&]*$/.exec(
+    command,
+  )?.[1];
   const declared = new RegExp(`[" ]${option.slice(2)}"?: (flag|text|number|\\{ type)|"${option}[" ]`);
   return file === undefined || option === "--help" || declared.test(read(file.replace(/\.js$/, ".ts")));
 }
