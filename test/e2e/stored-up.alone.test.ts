@@ -103,8 +103,8 @@ function scenario(storedBy: Version): void {
   });
 
   it("certifies its device, and still refuses the revoked one", async () => {
-    await certify("lamp");
-    await mesh.succeed("../revoked", "device", "init", mesh.file("registrar", "batches", "lamps", "devices", "2"));
+    const revoked = mesh.file("registrar", "batches", "lamps", "devices", "2");
+    await Promise.all([certify("lamp"), mesh.succeed("../revoked", "device", "init", revoked)]);
     expect((await mesh.command("../revoked", "device", "enroll").ended).stderr).to.contain("(revoked)");
   });
 
@@ -130,23 +130,27 @@ function scenario(storedBy: Version): void {
   it("decrypts, derives and signs with its keys in custody", async () => {
     expect(await keys("decrypt", "x25519-key", sample("message.age"), "--out", "-")).to.equal(message);
     expect(await keys("derive", "prf-key", "tenant-1")).to.equal(await textOf("derived-tenant-1.txt"));
-    for (const name of signingKeys) {
-      await keys("sign", name, sample("message.txt"), "--out", sample("signature"));
-      await keys("verify", name, sample("message.txt"), await readFile(sample("signature"), "hex"));
-    }
+    await Promise.all(
+      signingKeys.map(async (name) => {
+        const signature = sample(`${name}.signature`);
+        await keys("sign", name, sample("message.txt"), "--out", signature);
+        await keys("verify", name, sample("message.txt"), await readFile(signature, "hex"));
+      }),
+    );
   });
 
   it("has its keys in the explorer as `keys show` reports them", async () => {
     await expectPages(mesh.file("operator", "mesh.json"), async (read) => {
       const { items } = await read<Page<KeyLine>>("/keys");
       expect(await read("/key-totals")).to.deep.equal({ keys: items.length, customers: 1 });
-      for (const name of [...signingKeys, "x25519-key", "prf-key"]) {
-        const shown = JSON.parse(await keys("show", name, "--json")) as ShownKey;
-        const { customer, kind, version, threshold, publicKey, custodians } = shown;
+      const names = [...signingKeys, "x25519-key", "prf-key"];
+      const outputs = await Promise.all(names.map((name) => keys("show", name, "--json")));
+      for (const [i, output] of outputs.entries()) {
+        const { customer, kind, version, threshold, publicKey, custodians } = JSON.parse(output) as ShownKey;
         // The directory lists the compressed point of an ECDSA key.
         const listed = kind === "p256" ? compressed(publicKey) : publicKey;
         const line = items.find((one) => one.publicKey === listed);
-        expect(line, name).to.include({ customer, kind, version, threshold });
+        expect(line, names[i]).to.include({ customer, kind, version, threshold });
         expect(line?.custodians.map(({ pin, shares }) => [pin, shares])).to.have.deep.members(
           custodians.map(({ pin, shares }) => [pin, shares]),
         );
