@@ -21,7 +21,7 @@ export async function wordCalls(look: Comparison, changes: Changes): Promise<rea
       look.rules.copiesLateRecords ? next.adoptedHolds(word) : next.held(word),
     ]);
     const holds = look.trustsRegistrars ? held & ~heldHere : 0n;
-    if (look.rules.copiesLateRecords) return ((revoked & ~revokedHere) | holds) !== 0n;
+    if (!look.isMoved || look.rules.copiesLateRecords) return ((revoked & ~revokedHere) | holds) !== 0n;
     const missing = isClosed ? 0n : revoked & ~revokedHere;
     const devices = devicesOf(word, holds & ~(missing | revokedHere | (changes.released.get(word) ?? 0n)));
     if (devices.length > 0) {

@@ -9,7 +9,7 @@ import { type MeshAddresses, contractsAt } from "../contracts.js";
 import { Endpoint, endpointBehind } from "../endpoint.js";
 import { LedgerError } from "../errors.js";
 import { LAG_BLOCKS } from "../pruning.js";
-import { RELEASES, releaseOf, whyNoTarget } from "../release.js";
+import { RELEASES, releaseOf } from "../release.js";
 import { ANCHOR_SLOTS, OFFICE_SLOTS, bitsOf } from "../storage-layout.js";
 import type { MoveEvidence, NamedSuccessor, Place, PlaceReader } from "./place.js";
 import { type StoredState, addressIn, moveWindow, storedAddresses } from "./stored-state.js";
@@ -31,6 +31,11 @@ export interface Reading {
   readonly provider: Provider;
 }
 
+/**
+ * How long a successor has to take over: `DEPLOYMENT_LIFETIME` of contracts/TrustAnchor.sol. Successors before release
+ * 4 do not enforce this limit, so this module applies it to them.
+ */
+const DEPLOYMENT_SECONDS = 30 * 86_400;
 const EXPIRED = { kind: "ended", reason: "the time for the move is over" } as const;
 const GIVEN_UP = { kind: "ended", reason: "it has the copies of a move that was given up" } as const;
 const IMPOSSIBLE = { kind: "false", reason: "it claims a move in a block that did not exist yet" } as const;
@@ -134,7 +139,7 @@ async function examine(
 
 /** Whether the root CA's signature was found in a node's history. It is verified locally, so one node is enough. */
 function hasSignature(verdict: Verdict): boolean {
-  return verdict.kind === "genuine" && verdict.isFoundInHistory === true;
+  return verdict.kind === "genuine" && verdict.begun !== undefined;
 }
 
 async function isShownElsewhere(
@@ -188,24 +193,22 @@ async function pending(
     const { kind, reason } = verdict;
     return { anchor, addresses: undefined, isUnderWay: kind === "newer" && now <= expiry, obstacle: { kind, reason } };
   }
-  const reason = whyNoTarget(verdict.release);
-  const older = reason === undefined ? undefined : ({ kind: "ended", reason } as const);
-  if (older !== undefined && !RELEASES[verdict.release].guardsMoves) {
-    // Such a naming never lapses, so registrars wait as long as any account could complete the move.
-    const isUnderWay = await isReadyToTakeOver(provider, former, addresses);
-    return { anchor, addresses: undefined, isUnderWay, obstacle: older };
+  if (RELEASES[verdict.release].guardsMoves) {
+    const { generation, isOfKeysInOffice, until, isRenewed, copiedUnder } = await moveWindow(state, former, anchor);
+    if (!isOfKeysInOffice || (namedBy !== 0n && namedBy !== generation)) {
+      return { anchor, addresses: undefined, obstacle: REPLACED };
+    }
+    if (copiedUnder !== 0n && copiedUnder !== expiry) return { anchor, addresses: undefined, obstacle: GIVEN_UP };
+    const isInTime = now <= until && (isRenewed || now <= expiry);
+    return isInTime
+      ? { anchor, addresses, isUnderWay: true, ...(isRenewed && { isRenewed }) }
+      : { anchor, addresses: undefined, obstacle: EXPIRED };
   }
-  const { generation, isOfKeysInOffice, until, isRenewed, copiedUnder } = await moveWindow(state, former, anchor);
-  const ended = (obstacle: NonNullable<NamedSuccessor["obstacle"]>): NamedSuccessor => ({
-    anchor,
-    addresses: undefined,
-    obstacle: older ?? obstacle,
-  });
-  if (!isOfKeysInOffice || (namedBy !== 0n && namedBy !== generation)) return ended(REPLACED);
-  if (copiedUnder !== 0n && copiedUnder !== expiry) return ended(GIVEN_UP);
-  if (now > until || (!isRenewed && now > expiry)) return ended(EXPIRED);
-  const underWay = { anchor, isUnderWay: true, ...(isRenewed && { isRenewed }) };
-  return older === undefined ? { ...underWay, addresses } : { ...underWay, addresses: undefined, obstacle: older };
+  // A successor older than release 4 can take over even after expiry, so members keep copying revocations to it.
+  const isInTime = now <= expiry && now <= (verdict.begun ?? 0) + DEPLOYMENT_SECONDS;
+  const isOver = !isInTime && RELEASES[await releaseOf(former.anchor, provider)].namesAgain;
+  const isUnderWay = isInTime || (await isReadyToTakeOver(provider, former, addresses));
+  return { anchor, addresses, isUnderWay, ...(isOver && { obstacle: EXPIRED }) };
 }
 
 /**

@@ -19,7 +19,7 @@ export interface Place {
 /** A successor on this chain that the committee has named, and to which the mesh has not moved. */
 export interface NamedSuccessor {
   readonly anchor: string;
-  /** Undefined unless its contracts are authenticated, are of the newest release, and can take over. */
+  /** Undefined unless its contracts are authenticated and can take over. */
   readonly addresses: MeshAddresses | undefined;
   /** Whether registrars have to wait for the move. */
   readonly isUnderWay?: boolean;

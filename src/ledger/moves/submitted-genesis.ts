@@ -17,11 +17,12 @@ const SEARCHED_BLOCKS = 128 * USUAL_RANGE;
 const MAXIMUM_SIGNATURES = 16;
 
 /**
- * The candidate signatures in a genesis transaction. `out-of-reach` means that the search
+ * The candidate signatures in a genesis transaction, and its block's timestamp. `out-of-reach` means that the search
  * hit its limit. A failed search never proves that the genesis is unsigned: nodes prune logs silently, and any account
  * can submit a genesis through a contract that hides the arguments.
  */
-export type SubmittedGenesis = readonly string[] | "missing" | "out-of-reach";
+export type SubmittedGenesis =
+  { readonly signatures: readonly string[]; readonly time: number } | "missing" | "out-of-reach";
 
 /** Searches for the genesis transaction of a release 2 or 3 anchor, between its deployment and the move. */
 export async function submittedGenesis(
@@ -41,7 +42,8 @@ export async function submittedGenesis(
       if (log === undefined) continue;
       // Read the transaction from its block, because nodes keep blocks longer than their transaction index.
       const [sent] = await transactionsIn(provider, log.blockNumber, { hash: log.transactionHash });
-      return sent ? signaturesIn(sent.input) : "missing";
+      const block = await provider.getBlock(log.blockNumber);
+      return block && sent ? { signatures: signaturesIn(sent.input), time: block.timestamp } : "missing";
     }
   } catch (error) {
     if (!isUnavailable(error)) throw error;

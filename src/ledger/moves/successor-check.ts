@@ -18,8 +18,8 @@ export interface GenuineSuccessor {
   readonly release: Release;
   /** Block of the deployment of the group keys. */
   readonly deployedIn: number;
-  /** Whether the root CA's signature was read from the genesis transaction. */
-  readonly isFoundInHistory?: boolean;
+  /** Time of the genesis, if the signature was read from its transaction. */
+  readonly begun?: number;
 }
 
 export interface RefusedSuccessor {
@@ -106,8 +106,8 @@ async function examine(mesh: MeshAtNode, former: string, next: MeshAddresses, mo
     movedIn,
     isDenied ? USUAL_RANGE : undefined,
   );
-  if (typeof submitted === "object" && submitted.some((signature) => isValid({ signature }))) {
-    return { ...code, isFoundInHistory: true };
+  if (typeof submitted === "object" && submitted.signatures.some((signature) => isValid({ signature }))) {
+    return { ...code, begun: submitted.time };
   }
   return {
     kind: "unproven",

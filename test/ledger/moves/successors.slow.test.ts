@@ -17,8 +17,6 @@ import { LedgerSource } from "../../../src/ledger/source.js";
 import type { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { formatMeshFile, parseMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { abandonedLedger, assertNotMoving, withLedger } from "../../../src/committee/client/ledger.js";
-import { prepareMoveTarget } from "../../../src/operator/mesh/move-target.js";
-import type { OperatorFolder } from "../../../src/operator/mesh/operator-folder.js";
 import { NO_SUCCESSOR, SUCCESSOR } from "../../../src/operator/proposals/kinds/successor.js";
 import { openMeshSource } from "../../../src/committee/node/chain/mesh-source.js";
 import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
@@ -161,24 +159,22 @@ function describeMove(releases: string, former: Deployer, successor: Deployer, m
           .to.contain(`of release ${releases}`)
           .and.contain("parameters   unchanged");
       });
-
-      it("stops blocking registrars if nobody completes the move", async () => {
-        expect(await registrarsGet()).to.equal("mesh-moving");
-        await from.on.networkHelpers.time.increase(31n * DAY);
-        expect(await registrarsGet()).to.equal("none");
-      });
     } else {
-      it("is neither approved nor joined by members, since it is not of the newest release", async () => {
+      it("is not approved, since it is not of the newest release, but members keep its copies current", async () => {
         const reason = "moves a mesh only to release 5";
         expect(await shown(next))
           .to.match(/^wrong-successor/)
           .and.contain(reason);
-        const { addresses, obstacle } = (await places()).next ?? {};
-        expect(addresses).to.equal(undefined);
-        expect(obstacle?.reason).to.contain(reason);
+        expect((await places()).next?.addresses?.anchor).to.equal(next.anchor.target);
         expect(await codeOf(withLedger(moving.file, expectNoFalseSuccessor))).to.equal("none");
       });
     }
+
+    it("stops blocking registrars if nobody completes the move", async () => {
+      expect(await registrarsGet()).to.equal("mesh-moving");
+      await from.on.networkHelpers.time.increase(31n * DAY);
+      expect(await registrarsGet()).to.equal("none");
+    });
 
     it("is followed for good once it has taken over, also by a member without a snapshot", async () => {
       await complete();
@@ -221,15 +217,6 @@ function refusesLookAlikes(deployer: Deployer): void {
 }
 
 describeMove("1 -> 2", release1, release2, () => {
-  it("makes `mesh migrate` fail before it deploys, since no other successor can be named", async () => {
-    const preparing = withLedger(moving.file, (ledger) =>
-      prepareMoveTarget({} as OperatorFolder, ledger, { say: () => undefined }),
-    );
-    expect(await preparing.catch(({ code, message }: SwarmkeepError) => `${code}: ${message}`)).to.match(
-      /^successor-final: .*only to release 5/,
-    );
-  });
-
   it("does not keep a reader whose mesh file confirms only the first of two moves", async () => {
     await complete();
     await move(next, { deploy: release3(from.on) });
@@ -368,7 +355,7 @@ describeMove("2 -> 3", release2, release3, () => {
     expect(await codeOf(projected(0, { unmovedAnchor: moving.file.anchor }))).to.equal("none");
   });
 
-  it("blocks registrars only while it can take over without their devices", async () => {
+  it("blocks registrars after its time only while it can take over without their devices", async () => {
     await adoptAll(from, next);
     for (const i of [0, 1]) await register(next, i);
     await from.on.networkHelpers.time.increase(31n * DAY);
@@ -402,13 +389,7 @@ describeMove("2 -> 3", release2, release3, () => {
   });
 });
 
-describeMove("3 -> 4", release3, release4, () => {
-  it("blocks registrars until its naming lapses", async () => {
-    expect(await registrarsGet()).to.equal("mesh-moving");
-    await from.on.networkHelpers.time.increase(31n * DAY);
-    expect(await registrarsGet()).to.equal("none");
-  });
-});
+describeMove("3 -> 4", release3, release4, () => undefined);
 
 describeMove("1 -> 5", release1, newest, () => {
   it("cannot be left as abandoned, since no other can follow", async () => {

@@ -2,7 +2,6 @@
 import { expect } from "chai";
 import { getAddress, getBytes, id } from "ethers";
 
-import { addressesAt } from "../../../src/ledger/contracts.js";
 import { TransactionSender } from "../../../src/ledger/sender.js";
 import { type MeshLedger, assertNotMoving, openMeshLedger, withLedger } from "../../../src/committee/client/ledger.js";
 import { type Adoption, adoptAll, adoptLate, adoptionOf } from "../../../src/operator/mesh/adoption.js";
@@ -11,10 +10,9 @@ import type { OperatorFolder } from "../../../src/operator/mesh/operator-folder.
 import { whyOutdated } from "../../../src/operator/mesh/successor-review.js";
 import { CANCELLATION } from "../../../src/operator/proposals/kinds/cancellation.js";
 import { REKEY } from "../../../src/operator/proposals/kinds/rekey.js";
-import { DAY, FAR, ROOT_SECRET, SCOPES, type Mesh, officeOf, word } from "../../contracts/mesh.js";
+import { DAY, FAR, ROOT_SECRET, SCOPES, type Mesh, officeOf, passProbation, word } from "../../contracts/mesh.js";
 import {
   FIRST_BATCH,
-  adoptAll as copyAll,
   batchesOf,
   deploySuccessor,
   install,
@@ -48,7 +46,8 @@ function withMove(former: Deployer, successor?: Deployer): void {
   beforeEach(async () => {
     await moving.reset();
     ledger = await openMeshLedger(moving.file);
-    const addresses = await addressesAt(await next.anchor.getAddress(), ledger.endpoint.provider);
+    const addresses = ledger.places.next?.addresses;
+    if (addresses === undefined) throw new Error("the ledger names no successor");
     const sender = new TransactionSender({ endpoint: ledger.endpoint, wallet: walletOf(10), pollMs: 20 });
     said = [];
     adoption = adoptionOf(ledger, addresses, sender, { say: (text) => void said.push(text), Shards: ShardMapState });
@@ -238,7 +237,7 @@ describe("the records of a mesh that moved to contracts of release 4", () => {
   withMove(release1, release4);
 
   it("are copied after the move if they restrict, once, and as long as the group keys are the same", async () => {
-    await copyAll(from, next);
+    await adoptAll(adoption);
     await takeOver();
     expect(await adoptLate(adoption)).to.deep.equal({ words: 0, lost: [], missing: [] });
     await revoke(from, [0], [1n << 9n]);
@@ -260,7 +259,7 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
   withMove(release1, release2);
 
   it("are reported if those contracts cannot copy them, until the registrar has repeated them", async () => {
-    await copyAll(from, next);
+    await adoptAll(adoption);
     await revoke(from, [0], [1n << 4n]);
     await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [0b11n << 5n]);
     await from.shards.connect(from.registrar).invalidate(1, 0, 3);
@@ -279,20 +278,15 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
 
     await next.revocations.connect(next.registrar).hold(FIRST_BATCH, [0], [0b11n << 5n]);
     await next.shards.connect(next.registrar).invalidate(1, 0, 3);
-    const again = adoptionOf(
-      ledger,
-      await addressesAt(await next.anchor.getAddress(), ledger.endpoint.provider),
-      adoption.sender,
-      {
-        ...adoption,
-        Shards: ShardMapState,
-      },
-    );
+    const again = adoptionOf(ledger, ledger.places.next?.addresses ?? ledger.addresses, adoption.sender, {
+      ...adoption,
+      Shards: ShardMapState,
+    });
     expect((await adoptLate(again)).lost).to.deep.equal(lost.slice(0, 1));
   });
 
   it("are reported also after the group keys were replaced", async () => {
-    await copyAll(from, next);
+    await adoptAll(adoption);
     await from.revocations.connect(from.registrar).hold(FIRST_BATCH, [0], [1n << 5n]);
     await takeOver();
     await install(next, officeOf(next, 3n, 2n, ROOT_SECRET));
@@ -301,6 +295,17 @@ describe("the records of a mesh that moved to contracts of release 2", () => {
     const { words, lost } = await adoptLate(adoption);
     expect(words).to.equal(0);
     expect(lost.join()).to.contain("`revoke --hold --device index:5`");
+  });
+
+  it("are complete for a move once a handover has replaced the members that exit", async () => {
+    for (const i of [0, 1]) await from.registry.connect(from.members[i]).exit();
+    await adoptAll(adoption);
+    for (const i of [2, 3, 4, 5]) await register(next, i);
+    expect(await migrate().catch((error: unknown) => error)).to.have.property("code", "migration-waits");
+    const committee = from.members.slice(2, 6).map(({ address }) => address);
+    await from.ceremony.install({ ...officeOf(from, 2n), committee });
+    await passProbation(from);
+    expect((await migrate()).to.release).to.equal(2);
   });
 });
 

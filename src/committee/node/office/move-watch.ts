@@ -8,6 +8,7 @@ import { toHex0x } from "../../../base/encoding/hex.js";
 import { INTERFACES, type MeshAddresses, contractsAt } from "../../../ledger/contracts.js";
 import { LedgerError } from "../../../ledger/errors.js";
 import type { Move } from "../../../ledger/places.js";
+import { RELEASES, releaseOf } from "../../../ledger/release.js";
 import type { BlockPosition } from "../chain/repeated-sender.js";
 import { LateCopying, type LateCopyingOptions } from "./late-copying.js";
 import { type MembershipOptions, expectUnreplacedKey, register, updateEntry } from "./membership.js";
@@ -125,6 +126,7 @@ export class MoveWatch {
       const isLeaving = ["exiting", "exited"].includes(projection.member(own)?.state ?? "");
       // An exiting validator still registers with the successor while it has a seat, because the move needs it.
       if (isLeaving && projection.office?.committee.includes(own) !== true) return;
+      if (await this.#hasNamingEnded()) return;
       await register(this.#options, next.registry, await anchor.minimumStake());
       log.info({ registry: next.registry }, "registered at the contracts to which the mesh moves");
     } else if (state === ACTIVE && (tlsPin !== toHex0x(keys.tls.pin) || endpoint !== settings.endpoint)) {
@@ -133,6 +135,18 @@ export class MoveWatch {
       log.info({ registry: next.registry }, "registry entry changed at the contracts to which the mesh moves");
     }
     progress.isRegistered = true;
+  }
+
+  /**
+   * Returns whether the naming is void, which successors before release 4 do not detect themselves. A naming by release
+   * 1 never expires, because those contracts cannot name another successor.
+   */
+  async #hasNamingEnded(): Promise<boolean> {
+    const { context, projection, provider } = this.#options;
+    const { current, next } = context.places;
+    if (!RELEASES[await releaseOf(current.addresses.anchor, provider)].namesAgain) return false;
+    const naming = projection.officeAt(projection.successorNamedIn ?? Infinity);
+    return next?.obstacle !== undefined || naming?.generation !== projection.office?.generation;
   }
 
   /**

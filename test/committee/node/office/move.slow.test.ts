@@ -289,7 +289,7 @@ describe("a validator of a mesh that moves to contracts that ignore their predec
   });
 });
 
-describe("a validator of a mesh that has moved to contracts of release 4", () => {
+describe("a validator of a mesh that moves to contracts of release 4", () => {
   withMove(release2, release4);
 
   it("copies what the move has cut off, also after a restart, so that the ledger's state matches its events", async () => {
@@ -309,22 +309,7 @@ describe("a validator of a mesh that has moved to contracts of release 4", () =>
     await proveShardMaps(new MeshReader(source, history.places), versions, await source.finalised());
   });
 
-  it("copies a hold at the old contracts only as long as a jail term from before the move can follow", async () => {
-    const watch = await watchOf(FIRST_AFTER);
-    await takeOver();
-    await hold(5n);
-    await watch.step(await follow());
-    await from.on.networkHelpers.time.increase(2n * DAY);
-    await hold(6n);
-    await watch.step(await follow());
-    expect(await next.revocations.held(0)).to.equal(0b100100n);
-  });
-});
-
-describe("a validator of a mesh that moves from contracts of release 2", () => {
-  withMove(release2);
-
-  it("copies when its turn has come", async () => {
+  it("copies when its turn has come, and nothing once no jail term from before the move can follow", async () => {
     const watch = await watchOf(SECOND);
     await hold(5n);
     const block = await follow();
@@ -332,6 +317,12 @@ describe("a validator of a mesh that moves from contracts of release 2", () => {
     expect(await next.revocations.isRevoked(5)).to.equal(false);
     await watch.step({ ...block, timestamp: block.timestamp + COPY_STAGGER_SECONDS });
     expect(await next.revocations.isRevoked(5)).to.equal(true);
+
+    await takeOver();
+    await from.on.networkHelpers.time.increase(2n * DAY);
+    await hold(6n);
+    await watch.step(await follow());
+    expect(await next.revocations.isRevoked(6)).to.equal(false);
   });
 
   it("spends a limited amount of gas on copies before the move, and again after it", async () => {
@@ -346,12 +337,8 @@ describe("a validator of a mesh that moves from contracts of release 2", () => {
     expect(await next.revocations.held(0)).to.equal(0b100100n);
     expect(warnings).to.have.length(1);
     await takeOver();
-    const sent = () => endpoint.provider.getTransactionCount(walletOf(FIRST));
-    const before = await sent();
-    const block = await follow();
-    for (const turns of [0, 4])
-      await copying.step({ ...block, timestamp: block.timestamp + turns * COPY_STAGGER_SECONDS });
-    expect(await sent()).to.equal(before + 1);
+    await copying.step(await source.finalised());
+    expect(await next.revocations.held(0)).to.equal(0b1100100n);
   });
 
   it("still copies holds after one large batch has used up the gas for devices that were registered too late", async () => {
@@ -467,7 +454,7 @@ describe("a validator of a mesh that moves from contracts of release 2", () => {
 });
 
 describe("a validator of a mesh whose contracts do not check their successor", () => {
-  withMove(release3);
+  withMove(release3, release3);
 
   it("sends nothing to a successor without the root CA's signature, whatever stake it asks for", async () => {
     const impostor = await impostorOf(from);
@@ -496,16 +483,21 @@ describe("a validator of a mesh whose contracts do not check their successor", (
   }
 });
 
-describe("a validator of a mesh that has moved to contracts of release 2", () => {
+describe("a validator of a mesh that moves to contracts of release 2", () => {
   withMove(release1, release2);
 
-  it("sends nothing before a stranger takes over, and then reports what is lost", async () => {
+  it("keeps the copy current until any account takes over, and reports what is lost then", async () => {
     const watch = await watchOf(FIRST);
-    await hold(6n);
+    await hold(5n);
+    await from.shards.connect(from.registrar).invalidate(1, 0, 3);
     await watch.step(await follow());
-    expect([await stateOf(FIRST), await next.revocations.isRevoked(6)]).to.deep.equal([1n, false]);
-    for (const i of [0, 1, 2]) await register(next, i);
+    await hold(6n);
+    for (const i of [0, 2]) await register(next, i);
     await next.groupKeys.connect(next.stranger).takeOver();
+    expect([await next.revocations.held(0), (await next.shards.mapOf(1, 0, 3)).invalidated]).to.deep.equal([
+      0b100100n,
+      true,
+    ]);
 
     await watch.step(await follow());
     expect(warnings).to.have.length(1);
