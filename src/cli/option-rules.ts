@@ -34,7 +34,6 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   "mesh migrate": [
     beside("parameters", "abandon"),
     beside("survive-outage", "abandon parameters"),
-    harmless(without("force", "survive-outage parameters")),
     harmless(beside("confirmations", "abandon")),
   ],
   "mesh root replace": [beside("token key-label root-key", "spare"), without("spare-passphrase-file", "spare")],

@@ -34,7 +34,7 @@ export async function writeCoapFiles(
   }
   const privateKey = preSharedIdentityKey(preSharedKey);
   const { key, sign } = softwareIdentity(privateKey);
-  // Validators ignore the subject. A random one keeps older versions from rejecting the request as used.
+  // Validators ignore the subject. A random one makes each request unique.
   const commonName = bytesToHex(randomBytes(8));
   const attributes = [enrolmentAttribute({ index, enrolment: finalEnrolment({ index, enrolment }), scope })];
   const identity = preSharedKeyIdentity(meshId, index);

@@ -5,9 +5,8 @@
 import * as v from "../base/encoding/schema.js";
 import { DOCUMENT_SUBJECTS, type RootDeadline } from "../ca/core/roots/document-deadlines.js";
 import { pause, untilAborted } from "../base/runtime/clock.js";
-import { type Condition, conditionIn, isOfHandover } from "../committee/core/condition.js";
+import { type Condition, conditionIn, conditionOf, isOfHandover } from "../committee/core/condition.js";
 import { type NodeCount, nodeCountItems, readNodeCount } from "../committee/core/margin.js";
-import { shownText } from "./decoding.js";
 import { fetched } from "./requests/fetched.js";
 import { type ServedEnd, parseServedEnd } from "../ca/core/served-end.js";
 
@@ -33,10 +32,7 @@ export interface Report {
   readonly isRegistered?: true;
   /** Whether the validator has only just started waiting for a handover, which does not warrant an alert. */
   readonly isPassing?: boolean;
-  /**
-   * The state that the validator reports. One without the capability `condition` reports only `refusal` and
-   * `withoutShare`.
-   */
+  /** The state that the validator reports. */
   readonly condition?: Condition | undefined;
   /** The votes on a consortium's ledger, as this validator sees them. */
   readonly nodes?: NodeCount | undefined;
@@ -44,10 +40,6 @@ export interface Report {
   readonly headNumber?: number;
   /** Kept from its last answer while it is away. */
   readonly servedEnd?: ServedEnd | undefined;
-  /** The reason that the validator gives for not signing. */
-  readonly refusal?: string | undefined;
-  /** Set if the validator has no key share: identifies the committee that it knows about. */
-  readonly withoutShare?: { readonly generation: unknown; readonly epoch: unknown } | undefined;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -91,17 +83,16 @@ function namesIn(health: Fields): string[] {
 }
 
 function reportIn(address: string, health: Fields): Report {
-  const { ok, account, silence, seat, generation, epoch, head, firstEnd } = health;
+  const { account, head, firstEnd } = health;
   const servedEnd = parseServedEnd(firstEnd);
   return {
-    condition: conditionIn(health),
+    condition:
+      conditionIn(health) ?? (health["ok"] === false ? conditionOf("network", "it reports no state") : undefined),
     ...nodesIn(health),
     ...(Number.isSafeInteger(head) && { headNumber: head as number }),
     ...(servedEnd && { servedEnd }),
     address,
     account: typeof account === "string" && /^0x[0-9a-f]{40}$/i.test(account) ? account.toLowerCase() : undefined,
-    refusal: ok !== false ? undefined : isSentence(silence) ? shownText(silence) : "it gives no reason",
-    withoutShare: seat === null ? { generation, epoch } : undefined,
   };
 }
 

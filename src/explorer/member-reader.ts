@@ -38,7 +38,7 @@ export async function askMembers(database: Database, now: number, labels: Map<st
     const reply = replies.get(account);
     if (reply === undefined) return [];
     if ("failure" in reply) return { address, account, awaySince: now, isRegistered: true };
-    const { condition, nodes, seat, generation, epoch, headNumber, servedEnd } = reply;
+    const { condition, nodes, headNumber, servedEnd } = reply;
     return {
       address,
       account,
@@ -47,7 +47,6 @@ export async function askMembers(database: Database, now: number, labels: Map<st
       nodes,
       headNumber,
       servedEnd,
-      withoutShare: seat === 0 ? { generation, epoch } : undefined,
     };
   });
 }

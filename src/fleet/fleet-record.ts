@@ -120,8 +120,8 @@ export interface FollowOptions {
 interface Read extends Round, DeviceRange {
   readonly n: number;
   readonly f: number;
-  /** Number of reports that confirm a certificate: t. */
-  readonly needed: number;
+  /** Number of reports that confirm a certificate. */
+  readonly t: number;
 }
 
 /** Methods throw SwarmkeepError `not-registrar`, `not-of-fleet`, `record-unavailable`, `no-committee`. */
@@ -156,8 +156,8 @@ export class FleetRecord {
     const given = serial.replace(/^0x|[:\s]/gi, "").replace(/^0+/, "");
     if (!/^[0-9a-f]{1,32}$/i.test(given)) return undefined;
     const query = { view: "certificates", serial: hexToBytes(given.padStart(32, "0")) } as const;
-    for await (const { reports, f, needed } of this.#rounds(query, {})) {
-      const found = certificatesIn(reports, f, needed).at(-1);
+    for await (const { reports, f, t } of this.#rounds(query, {})) {
+      const found = certificatesIn(reports, f, t).at(-1);
       if (found !== undefined) return found;
     }
     return undefined;
@@ -165,7 +165,7 @@ export class FleetRecord {
 
   async *certificates(filter: RecordFilter = {}): AsyncGenerator<RecordPart<IssuedCertificate>> {
     for await (const read of this.#rounds({ view: "certificates" }, filter)) {
-      const items = certificatesIn(read.reports, read.f, read.needed);
+      const items = certificatesIn(read.reports, read.f, read.t);
       const splitSerials = splitSerialsIn(read.reports, read.f, items);
       yield { ...partOf(read, items), ...(splitSerials.length > 0 && { splitSerials }) };
     }
@@ -173,9 +173,9 @@ export class FleetRecord {
 
   async *history(filter: RecordFilter = {}): AsyncGenerator<HistoryPart> {
     for await (const read of this.#rounds({ view: "certificates" }, filter)) {
-      const { reports, f, needed, n } = read;
+      const { reports, f, t, n } = read;
       yield {
-        ...partOf(read, certificatesIn(reports, f, needed)),
+        ...partOf(read, certificatesIn(reports, f, t)),
         revocations: revocationNotesIn(reports, f),
         disputed: disputedTimes(reports, f, n - reports.length),
       };
@@ -188,7 +188,7 @@ export class FleetRecord {
    */
   async *lastCertificates(filter: Omit<RecordFilter, "since"> = {}): AsyncGenerator<RecordPart<IssuedCertificate>> {
     for await (const read of this.#rounds({ view: "last" }, filter)) {
-      const last = newestOf(partOf(read, certificatesIn(read.reports, read.f, read.needed)));
+      const last = newestOf(partOf(read, certificatesIn(read.reports, read.f, read.t)));
       if (!mayHideNewer(read, last.items)) yield last;
       else {
         const all = this.certificates({ ...filter, from: read.from, to: read.to });
@@ -286,7 +286,7 @@ export class FleetRecord {
     const isEnough = round.reports.length >= n - f;
     if (!isEnough || errors.some((error) => codeOf(error) === "not-in-office")) reopen();
     if (!isEnough) throw tooFew(round, n, f);
-    return { ...round, from: query.from, to: round.end, n, f, needed: t };
+    return { ...round, from: query.from, to: round.end, n, f, t };
   }
 
   #source(validators: Validators, member: CommitteeMember, query: RecordQuery): RecordSource {

@@ -95,7 +95,7 @@ export class AttestationRules {
       validatorFleet: this.#validatorFleet,
       confirmations: this.#confirmations,
       changes: this.#changes,
-      // Omitted if empty, so that members of earlier versions sign the same snapshot.
+      // Omitted if empty, since the format of signed snapshots is fixed.
       ...(this.#distrusted.size > 0 && { distrusted: this.#distrusted }),
     };
   }

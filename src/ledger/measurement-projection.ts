@@ -126,7 +126,7 @@ export class MeasurementProjection {
 
   save() {
     const { rounds, lastCredited } = this;
-    // `scores` is omitted at older contracts, so that members running older versions sign identical snapshots.
+    // `scores` is omitted at older contracts, since the format of signed snapshots is fixed.
     const scores = this.#scores && { scores: this.#scores };
     return { rounds, lastCredited, qualities: this.#qualities, credits: this.#credits, ...scores };
   }

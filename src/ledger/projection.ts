@@ -183,7 +183,7 @@ export class Projection {
       successor: this.successor,
       successorNamedIn: this.successorNamedIn,
       certifications: this.certifications,
-      // Omitted while empty, so that members running older versions sign identical snapshots.
+      // Omitted while empty, since the format of signed snapshots is fixed.
       ...(this.rootChanges.length > 0 && { rootChanges: this.rootChanges }),
       ...(this.disabledKeys !== undefined && { disabledKeys: this.disabledKeys }),
       ...(this.dissolution && { dissolution: this.dissolution }),

@@ -14,7 +14,7 @@ interface TransferReader {
 
 /**
  * Returns the time of each transfer among the events of whole blocks, in seconds since 1970. Omits the transfers that a
- * move repeats, and those at older contracts, where members running older versions have to sign identical snapshots.
+ * move repeats, and those at older contracts, where the format of signed snapshots is fixed.
  * @throws LedgerError
  */
 export async function transferTimes(

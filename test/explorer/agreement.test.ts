@@ -137,16 +137,15 @@ describe("facts that several pages of the explorer show", () => {
     });
 
     it("reports that the committee cannot sign if too few members are up, despite a recent signature", () => {
-      const withoutShare = { generation: 1, epoch: 1 };
-      const health = judged({ 2: away, 4: { refusal: "its clock is slow" }, 6: { withoutShare } });
+      const [slow, waits] = [conditionOf("clock", "its clock is slow"), conditionOf("share", "it has no share")];
+      const health = judged({ 2: away, 4: { condition: slow }, 6: { condition: waits } });
       expect(health).to.include({ level: "bad", spare: -1 });
       expect(downIn(health)).to.deep.equal([2, 4, 6]);
       expect(health.words).to.match(/^The committee cannot sign: only 4 of 7 members are up, and 5 are needed/);
-      expect(downIn(judged({ 6: { withoutShare: { generation: 1, epoch: 0 } } }))).to.deep.equal([]);
     });
 
     it("shows members that are waiting for a quorum as up", () => {
-      const waits = { refusal: "no quorum", condition: conditionOf("quorum", "three seats are unreachable") };
+      const waits = { condition: conditionOf("quorum", "three seats are unreachable") };
       const health = judged({ 1: waits, 2: away, 3: waits, 4: away, 5: waits, 6: away, 7: waits });
       expect(downIn(health)).to.deep.equal([2, 4, 6]);
       expect(health.words).to.match(/^The committee cannot sign: only 4 of 7 members are up/);
@@ -173,12 +172,16 @@ describe("facts that several pages of the explorer show", () => {
   it("remembers which validator a health port belongs to after it stops answering", async () => {
     const account = accountOf(1);
     const ledgerNodes = { total: 4, needed: 3, voting: 3, isHalted: false, missing: ["west"] };
-    const health = () => ({ ok: false, account: getAddress(account), silence: "no ledger", seat: 1, ledgerNodes });
+    const health = () => ({ ok: false, account: getAddress(account), seat: 1, ledgerNodes });
     const side = await startSideServer({ port: 0, metrics: createMetrics(false), health });
     let time = 10;
     const reader = new HealthReader([`http://127.0.0.1:${side.port}/metrics`], () => time++);
     await reader.read().finally(() => side.close());
-    expect(reader.reports()[0]).to.deep.include({ account, refusal: "no ledger", nodes: ledgerNodes });
+    expect(reader.reports()[0]).to.deep.include({
+      account,
+      condition: conditionOf("network", "it reports no state"),
+      nodes: ledgerNodes,
+    });
     await reader.read();
     await reader.read();
     expect(reader.reports()[0]).to.include({ account, awaySince: 10 });

@@ -39,10 +39,9 @@ const SIGNED_USES = new Uint8Array(4).fill(0xfe);
  * Builds the `keyHash` field of a first-boot code.
  * @param end the code's expiry, in seconds since 1970
  * @param codeKey the key that an agent derives from the code; without it, an EST client may enrol any key
- * @param isSigned false for a committee that lacks signed uses
  */
-export function firstBootKeyHash(end: number, codeKey?: DeviceKey, isSigned = true): Uint8Array {
-  const name = codeKey ? hashOfCodeKey(codeKey, isSigned) : ANY_KEY;
+export function firstBootKeyHash(end: number, codeKey?: DeviceKey): Uint8Array {
+  const name = codeKey ? hashOfCodeKey(codeKey, true) : ANY_KEY;
   return concatBytes(MARK, toBytes(end, KEY_OFFSET - MARK.length), name);
 }
 

@@ -88,6 +88,6 @@ export function issuePath(ahead: string, hasX509: boolean): string {
 }
 
 export const FLEET_ISSUER_PATH = {
-  /** POST: submits a signed choice. GET: lists all choices, or with `/<fleet>` only that fleet's choice, if any. */
+  /** POST: submits a signed choice. GET with `/<fleet>`: returns that fleet's choice, if any. */
   choices: "/v1/fleet-issuers",
 } as const;

@@ -108,7 +108,7 @@ export function certificateEntry({ index, notBefore, expires, serial, key, way }
 export const expiryOf = (entry: Entry): number => numberAt(entry, 11, 5);
 export const serialOf = (entry: Entry): string => entry.slice(32, 64);
 /**
- * Marks an entry that a member copied although fewer than t members vouched for it. Older programs show no such mark.
+ * Marks an entry that a member copied although fewer than t members vouched for it.
  */
 const HEARSAY = "06";
 export const isHearsay = (entry: Entry): boolean => entry.endsWith(HEARSAY);
@@ -123,7 +123,7 @@ export const ownWayOf = (entry: Entry): Entry | undefined =>
 const TWIN_END = "f".repeat(54);
 /** Returns the device, the times and the serial of a certificate or mark. */
 export const withoutKey = (entry: Entry): string => entry.slice(0, 64);
-/** Returns the mark for the end of a twin's issuer. It has the time in place of the key, so older programs ignore it. */
+/** Returns the mark for the end of a twin's issuer. It has the time in place of the key. */
 export const twinEndMark = (entry: Entry, end: number): Entry => `${withoutKey(entry)}${TWIN_END}${digits(end, 5)}05`;
 /** Returns undefined for any other entry than a `twinEndMark`. */
 export const twinEndOf = (entry: Entry): number | undefined =>

@@ -1,7 +1,7 @@
 /**
  * Notes in the table of certificates: the details of a certificate, and revocations that the ledger does not explain
  * (docs/protocol/committee.md, section 2.7). A note has the form of a mark, with data in place of the key, so members
- * keep and hand it over like any entry, and older programs ignore it. It counts only if more than f members report it.
+ * keep and hand it over like any entry. It counts only if more than f members report it.
  */
 import {
   type Entry,

@@ -1,6 +1,6 @@
 /**
  * A member's finding that two parties take joint keys as one device (docs/protocol/joint-shards.md, section 7). It has the
- * form of a refusal, so members keep and hand it over like one, and older programs show it as the device's last refusal.
+ * form of a refusal, so members keep and hand it over like one.
  */
 import { type RefusalEntry, refusalOf } from "./entries.js";
 import type { RecordPage } from "./pages.js";

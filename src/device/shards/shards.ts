@@ -23,8 +23,7 @@ export interface AgentShards<Methods> {
   close(): Promise<void>;
 }
 
-/** A member that does not know joint shards finds their map malformed. */
-const TO_JOINT: readonly string[] = [JOINT_REFUSAL.joint, "malformed"];
+const TO_JOINT: readonly string[] = [JOINT_REFUSAL.joint];
 const TO_REGISTRAR: readonly string[] = [JOINT_REFUSAL.notJoint];
 
 export function createDeviceShards<Methods>(

@@ -7,7 +7,7 @@ import type { LedgerEvent } from "../events.js";
 
 export class MissingWords {
   #words = new Map<number, RevocationWord>();
-  /** False after a move to older contracts, so that members running older versions sign identical snapshots. */
+  /** False after a move to older contracts, since the format of signed snapshots is fixed. */
   #isSaved = false;
 
   get words(): ReadonlyMap<number, RevocationWord> {

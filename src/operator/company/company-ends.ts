@@ -34,7 +34,7 @@ export async function fetchCompanyHistory(
 
 /**
  * Returns the next end of a replaced version, or the end of `previous` if all have ended; undefined without one.
- * @param previous the version that was just replaced, which older validators do not keep
+ * @param previous the version that was just replaced
  */
 export function previousEnd(
   { served }: ServedHistory,

@@ -84,7 +84,7 @@ function payloadOf(options: MapSigningOptions, version: MapVersion): Uint8Array 
     throw refused(
       JOINT_REFUSAL.joint,
       `fleet ${fleetId} has joint shards, and this agent is too old for them`,
-      "Upgrade Swarmkeep on the device to version 0.7.0 or later.",
+      "Install the current agent on the device, or on 32-bit ARM that of 0.6.0.",
       { fleetId, version: map.version },
     );
   }

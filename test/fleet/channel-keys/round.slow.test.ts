@@ -119,7 +119,7 @@ describe("a round of channel keys", () => {
 
   it("a member refuses channel keys without a recipient, which one that poses as old could pass on", async () => {
     await world.addBatch();
-    const [body] = await world.unaddressed(account(6));
+    const [body = new Uint8Array()] = await world.unaddressed(account(6));
     expect(await codeOf(first.request({ method: "POST", path: "/v1/psk", body }))).to.equal("wrong-member");
   });
 

@@ -159,7 +159,7 @@ export interface CrossCertificateRequest extends Validity {
   readonly hosts?: MemberHosts;
   /** Domains and ranges for registrars, such as `example.com` and `10.20.0.0/16`, in their canonical form. */
   readonly names?: readonly string[];
-  /** Tells the members to build revocation lists in the second format, which older versions do not know. */
+  /** Tells the members to build revocation lists in the second format. */
   readonly secondListFormat?: boolean | undefined;
   /** 16 random bytes. */
   readonly serial: Uint8Array;

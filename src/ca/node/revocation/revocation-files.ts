@@ -119,6 +119,6 @@ function* withSingle(
   for (const entries of ofDevices) {
     for (const entry of entries) if (serials.size === 0 || !serials.has(bytesToHex(entry.serial))) yield entry;
   }
-  // Omit the reason code: verifiers of older versions accept only the reasons for holds.
+  // Omit the reason code: verifiers in the field accept only the reasons for holds.
   for (const { serial, revoked } of records) if (revoked >= since) yield { serial, revoked, reason: undefined };
 }

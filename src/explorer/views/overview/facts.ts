@@ -404,11 +404,7 @@ function officeOf(
     if ((missed.get(account)?.time ?? 0) < duty.time) missed.set(account, duty);
   }
   const generation = numberOf(args, "generation");
-  const {
-    byAccount: outages,
-    conditions,
-    unexplained,
-  } = outagesOf(database, reports, { generation, epoch, committee });
+  const { byAccount: outages, conditions, unexplained } = outagesOf(database, reports);
   const withCondition = <T extends { readonly account: string }>(one: T): T =>
     conditions.has(one.account) ? { ...one, condition: conditions.get(one.account) } : one;
   const seats = committee.map((account, i) =>

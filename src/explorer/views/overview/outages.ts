@@ -40,20 +40,13 @@ function withAccounts(database: Database, reports: readonly Report[]): readonly 
   return reports.map((report) => ({ ...report, ...others[nameless.indexOf(report)] }));
 }
 
-/**
- * Determines from the health reports which validators do not sign, and why.
- * @param term the committee in office
- */
-export function outagesOf(
-  database: Database,
-  reports: readonly Report[],
-  term: { readonly generation: number; readonly epoch: number; readonly committee: readonly string[] },
-): Outages {
+/** Determines from the health reports which validators do not sign, and why. */
+export function outagesOf(database: Database, reports: readonly Report[]): Outages {
   const byAccount = new Map<string, Outage>();
   const unexplained: string[] = [];
   const conditions = new Map<string, Condition>();
   const named = withAccounts(database, reports);
-  for (const { address, account = "", awaySince, isRegistered, isPassing, condition, refusal, withoutShare } of named) {
+  for (const { address, account = "", awaySince, isRegistered, isPassing, condition } of named) {
     if (awaySince !== undefined) {
       // A later transaction, or an answer at another address, shows that the validator runs and only this port is
       // unreachable.
@@ -71,9 +64,6 @@ export function outagesOf(
       if (isWell(condition) || isPassing) byAccount.delete(account);
       else
         byAccount.set(account, { words: describeCondition(condition), ...(state === "waits" && { isWaiting: true }) });
-    } else if (refusal !== undefined) byAccount.set(account, { words: `does not sign (${refusal})` });
-    else if (withoutShare?.generation === term.generation && withoutShare.epoch === term.epoch) {
-      if (term.committee.includes(account)) byAccount.set(account, { words: "has no share of the group keys" });
     }
   }
   return { byAccount, conditions, unexplained };

@@ -1,9 +1,12 @@
 /** Joins and renewals of a small device, beside a dishonest member and a hostile wire (docs/protocol/small-devices.md). */
+import { createHash } from "node:crypto";
+
 import { expect } from "chai";
 
 import { toHex0x } from "../../../../src/base/encoding/hex.js";
 import { createCrossCertificate } from "../../../../src/base/encoding/x509/x509-root.js";
 import { deviceName, meshLabel } from "../../../../src/base/encoding/x509/x509-names.js";
+import { TAG } from "../../../../src/base/statements/tags.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { COSE_ALG, JOIN_METHOD } from "../../../../src/base/statements/cose.js";
 import { SwarmkeepError, refused } from "../../../../src/base/statements/errors.js";
@@ -471,7 +474,13 @@ describe("members that serve a small device", () => {
     });
 
     async function giveCode(isSigned: boolean): Promise<void> {
-      const keyHash = firstBootKeyHash(mesh.world.now + 7 * DAY, codeKey.key, isSigned);
+      const keyHash = firstBootKeyHash(mesh.world.now + 7 * DAY, codeKey.key);
+      if (!isSigned) {
+        // The form of stored codes with unsigned uses: the key's hash has no mark before it.
+        const { type, bytes } = codeKey.key;
+        const hash = createHash("sha256").update(TAG.firstBoot).update(Uint8Array.of(type)).update(bytes).digest();
+        keyHash.set(hash.subarray(0, 20), 12);
+      }
       const list = [{ index: BASE, codeHash: hashOfCode(ticket), keyHash, deviceClass: 0, scope: SCOPE }];
       const expiry = mesh.world.now + MAXIMUM_CODE_LIFETIME - 60;
       const values = { fleetId: FLEET, expiry, codesHash: hashOfCodeList(list, undefined) };
