@@ -115,22 +115,25 @@ describe("the package", function () {
     tarball = join(prefix, file);
   }
 
-  async function installBuild(): Promise<void> {
-    tarball = await packBuild(prefix);
-    await run(`${INSTALL} --global --prefix ${prefix} ${tarball}`, prefix);
-  }
-
-  before(async () => {
-    prefix = await scratchFolder();
-    await (IS_LONG_RUN ? installFromGit() : installBuild());
+  async function installFull(): Promise<void> {
     full = await project("full", { scripts: { which: "node -p process.execPath" } });
     const peer = join(full, "libp2p");
     await mkdir(peer);
     await writeFile(join(peer, "package.json"), JSON.stringify({ name: "libp2p", version: "0.1.0" }));
     await run(`${INSTALL} ./libp2p`, full);
     await run(`${INSTALL} ${tarball}`, full);
-    device = await project("device");
-    await run(`${INSTALL} --omit=optional ${tarball}`, device);
+  }
+
+  before(async () => {
+    [prefix, device] = [await scratchFolder(), await project("device")];
+    if (IS_LONG_RUN) await installFromGit();
+    else tarball = await packBuild(prefix);
+    // Side by side, since npm waits for the disk and the registry most of the time.
+    await Promise.all([
+      IS_LONG_RUN || run(`${INSTALL} --global --prefix ${prefix} ${tarball}`, prefix),
+      installFull(),
+      run(`${INSTALL} --omit=optional ${tarball}`, device),
+    ]);
   });
 
   after(removeScratchFolders);
@@ -210,17 +213,16 @@ describe("the package", function () {
   it("has its contracts compiled by a fresh Hardhat project", async () => {
     const folder = await project("contracts", { type: "module" });
     await mkdir(join(folder, "node_modules", "@openzeppelin"), { recursive: true });
-    cpSync(join(full, "node_modules", "swarmkeep"), join(folder, "node_modules", "swarmkeep"), { recursive: true });
+    const installed = join(full, "node_modules", "swarmkeep");
+    for (const name of ["package.json", "contracts"])
+      cpSync(join(installed, name), join(folder, "node_modules", "swarmkeep", name), { recursive: true });
     for (const name of ["hardhat", "@openzeppelin/contracts"]) {
       symlinkSync(join(CHECKOUT, "node_modules", name), join(folder, "node_modules", name));
     }
     const solc = { version: "0.8.37", path: join(CHECKOUT, "node_modules", "solc", "soljson.js") };
     await writeFile(join(folder, "hardhat.config.ts"), `export default { solidity: ${JSON.stringify(solc)} };`);
     cpSync(join(CHECKOUT, "examples", "contracts"), join(folder, "contracts"), { recursive: true });
-    const manual = readFileSync(
-      join(folder, "node_modules", "swarmkeep", "docs", "options", "anonymous-credentials.md"),
-      "utf8",
-    );
+    const manual = readFileSync(join(installed, "docs", "options", "anonymous-credentials.md"), "utf8");
     await writeFile(join(folder, "contracts", "Readings.sol"), /^```solidity\n(.*?)^```/ms.exec(manual)?.[1] ?? "");
     await run(`${programs(CHECKOUT)}/hardhat build`, folder);
     for (const name of ["MeterReadings", "Readings"]) {

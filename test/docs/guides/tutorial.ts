@@ -26,7 +26,8 @@ export interface TutorialMesh {
  */
 export async function startTutorial(path: string, installed = process.cwd()): Promise<TutorialMesh> {
   const [home, work] = [await scratchFolder(), await scratchFolder()];
-  const [first, second] = [1, 2].map(() => new Terminal(work, { HOME: home, PATH: path })) as [Terminal, Terminal];
+  const variables = { HOME: home, PATH: path, NODE_COMPILE_CACHE: await scratchFolder() };
+  const [first, second] = [1, 2].map(() => new Terminal(work, variables)) as [Terminal, Terminal];
   const close = async (): Promise<void> => {
     await second.close();
     await first.stopJobs().finally(() => first.close());
