@@ -1,9 +1,9 @@
 /** Saves processor time in suites that send many transactions to Hardhat's network. */
-import { type Provider, toQuantity } from "ethers";
+import { type FunctionFragment, Interface, type Provider, toQuantity } from "ethers";
 import { network } from "hardhat";
 
 import { IS_LONG_RUN } from "../long-run.js";
-import { endSavings, replace } from "../savings.js";
+import { cached, endSavings, keyOfValues, replace } from "../savings.js";
 
 /** Maximum gas of a transaction (EIP-7825). */
 const GAS_CAP = 2n ** 24n;
@@ -33,6 +33,45 @@ async function skipGasSearch(): Promise<void> {
     await send.call(this, "eth_call", [transaction, "pending"] as object[]);
     return send.call(this, method, [{ ...transaction, gas: toQuantity(GAS_CAP) }]);
   });
+}
+
+const numbers = new WeakMap<object, number>();
+let lastNumber = 0;
+
+/** Returns a short key for an object's identity. */
+function numberOf(object: object): number {
+  if (!numbers.has(object)) numbers.set(object, ++lastNumber);
+  return numbers.get(object) as number;
+}
+
+/** Caches a pure method of `Interface`, whose first argument is a function's name or fragment. */
+function once<A extends [FunctionFragment | string, unknown?], R>(
+  method: (this: Interface, ...args: A) => R,
+): (this: Interface, ...args: A) => R {
+  const compute = cached(
+    (abi: Interface, args: A) => method.apply(abi, args),
+    (abi, [fragment, values]) =>
+      `${numberOf(abi)} ${typeof fragment === "string" ? fragment : numberOf(fragment)} ${keyOfValues(values)}`,
+  );
+  return function (...args) {
+    return compute(this, args);
+  };
+}
+
+/** Ethers builds its coders anew for each call, and searches all functions of a contract for each name. */
+function codeCallsOnce(): void {
+  const { prototype } = Interface;
+  replace(prototype, "getFunctionName", once(prototype.getFunctionName));
+  replace(prototype, "encodeFunctionData", once(prototype.encodeFunctionData));
+  // A result is frozen, so callers can share it.
+  replace(prototype, "decodeFunctionResult", once(prototype.decodeFunctionResult));
+}
+
+/** Encodes and decodes equal calls of contracts once, in the enclosing suite. */
+export function saveCodingTime(): void {
+  if (IS_LONG_RUN) return;
+  before(codeCallsOnce);
+  after(endSavings);
 }
 
 /** Applies the saving to the enclosing suite, which must not assert estimates of gas. */

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 
-import { AbiCoder, Contract, ZeroAddress, concat, getAddress } from "ethers";
+import { AbiCoder, Contract, ZeroAddress, getAddress } from "ethers";
 
 import { INTERFACES, type MeshContracts, allAddresses, contractsAt } from "../../../src/ledger/contracts.js";
 import {
@@ -59,7 +59,7 @@ export async function deployPlace(chain: Chain, { root, ...plan }: Plan): Promis
   const deploy = async (name: string, words: readonly string[], library = "") => {
     const code = codeOf(plan.release, name).replaceAll(/__\$\w{34}\$__/g, library.slice(2));
     const encoded = AbiCoder.defaultAbiCoder().encode([`uint256[${words.length}]`], [words]);
-    return getAddress(await chain.deploy(plan.deployer, concat([code, encoded])));
+    return getAddress(await chain.deploy(plan.deployer, code + encoded.slice(2)));
   };
   const anchor = await deploy("TrustAnchor", [...root, word(1), plan.from ? addressOf(plan.from.anchor) : ZeroAddress]);
   const groupKeys = await deploy("GroupKeys", [anchor]);

@@ -5,6 +5,7 @@
 import { expect } from "chai";
 
 import { IS_LONG_RUN } from "../../long-run.js";
+import { saveCodingTime } from "../savings.js";
 import { LEFT_OUT, MOVES, namesOf } from "./moves/all.js";
 import { INTERNAL_MOVES } from "./moves/internal.js";
 import { ABIS, NEWEST } from "./place.js";
@@ -17,6 +18,7 @@ const FIRST_SEED = Number(process.env["SWARMKEEP_SYSTEM_SEED"] ?? 1);
 const SEEDS = Array.from({ length: RUNS }, (_, i) => FIRST_SEED + i);
 
 describe("the system of contracts", () => {
+  saveCodingTime();
   const accepted = new Set<string>();
 
   it("has a move for every function that changes state, or a reason for leaving it out", () => {

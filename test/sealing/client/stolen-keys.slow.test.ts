@@ -32,11 +32,17 @@ import { joinPieces, splitStream, streamLength } from "../../../src/shards/keys/
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { meshId } from "../../ca/core/fixtures.js";
 import { PASSPHRASE, swarmkeep } from "../../cli/command-line.js";
+import { saveCodingTime, saveTransactionTime } from "../../contracts/savings.js";
 import { expectFailure } from "../../device/device-fixture.js";
+import { withInlineFiles } from "../../inline-files.js";
 import { expectNoSecret, expectOverwritten } from "../../secrets.js";
 import { DAY, type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js";
 
 describe("stolen secrets of shards and sealing", () => {
+  saveTransactionTime();
+  saveCodingTime();
+  withInlineFiles();
+
   let world: SealingWorld;
   beforeEach(async () => {
     world = await openSealingWorld();

@@ -14,10 +14,10 @@ import type { RootAuthority } from "../../../../src/operator/mesh/root-ca.js";
 import { closeAll, onClose } from "../../../base/net/server-fixture.js";
 import { type CeremonyMesh, STAKE, present } from "../../../contracts/ceremony-fixture.js";
 import { deployInOffice, passEpoch, passProbation } from "../../../contracts/rotation-fixture.js";
-import { saveTransactionTime } from "../../../contracts/savings.js";
+import { saveCodingTime, saveTransactionTime } from "../../../contracts/savings.js";
 import { eventually } from "../../../e2e/waiting.js";
 import { IS_LONG_RUN } from "../../../long-run.js";
-import { withoutDiskSynchronisation } from "../../../savings.js";
+import { withInlineFiles } from "../../../inline-files.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { walletOf } from "../../client/mesh-ledger.js";
 import { Thief } from "./thief-fixture.js";
@@ -26,7 +26,8 @@ import { TestValidator, startCommittee } from "./validator-fixture.js";
 describe("validators after a thief of the group keys has taken every seat", function () {
   this.timeout(600_000);
   saveTransactionTime();
-  withoutDiskSynchronisation();
+  saveCodingTime();
+  withInlineFiles();
 
   let mesh: CeremonyMesh;
   let ledger: MeshLedger;

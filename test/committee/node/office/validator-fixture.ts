@@ -98,6 +98,8 @@ export class TestValidator {
     const ahead = 1000 * (await this.#source.finalised()).timestamp - Date.now();
     const clock = { ...systemClock, now: () => Date.now() + ahead };
     const host = { folder, identity, projection, clock, log, atEnd };
+    // One object, since TLS contexts are cached by its identity.
+    const credentials = { key: identity.key, chain: [identity.certificate] };
     const member = {
       context,
       signingStatus,
@@ -106,7 +108,7 @@ export class TestValidator {
       keys,
       account: keys.wallet.address,
       channel: {
-        credentials: () => ({ key: identity.key, chain: [identity.certificate] }),
+        credentials: () => credentials,
         servers: { judgeOf: () => () => undefined },
       },
       bls,

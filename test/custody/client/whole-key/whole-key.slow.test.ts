@@ -39,13 +39,13 @@ import {
   byFile,
   startApplication,
 } from "./transit-clients.js";
-import { withoutDiskSynchronisation } from "../../../savings.js";
+import { withInlineFiles } from "../../../inline-files.js";
 
 const DELAY = 3_600_000;
 type Client = Awaited<ReturnType<typeof keysClient>>;
 
 describe("a transit key as one key", () => {
-  withoutDiskSynchronisation();
+  withInlineFiles();
   const clock = new FakeClock();
   const closing: (() => unknown)[] = [];
   let path: string;
