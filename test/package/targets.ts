@@ -7,7 +7,11 @@ import { posix } from "node:path";
  * @param files paths below `root`, with `/`
  */
 export function missingTargets(root: string, files: readonly string[]): string[] {
-  const has = (target: string): boolean => files.some((file) => `${file}/`.startsWith(posix.join(target, "/")));
+  const ended = files.map((file) => `${file}/`);
+  const has = (target: string): boolean => {
+    const start = posix.join(target, "/");
+    return ended.some((file) => file.startsWith(start));
+  };
   return files
     .filter((file) => file.endsWith(".md") && !file.startsWith("dist/"))
     .flatMap((page) => {
