@@ -179,7 +179,9 @@ describe("the C library's verification", () => {
 
   it("runs each section of the vectors, or has a reason not to", () => {
     const source = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
-    const tests = readdirSync(import.meta.dirname).filter((name) => /(vectors|neighbours?)\.test\.ts$/.test(name));
+    const tests = readdirSync(import.meta.dirname).filter((name) =>
+      /(vectors|neighbours?)\.(\w+\.)?test\.ts$/.test(name),
+    );
     const [reader, code] = [
       source("../docs/vectors/file.ts"),
       tests

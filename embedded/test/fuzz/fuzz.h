@@ -1,4 +1,4 @@
-/* What the fuzz targets share. test/embedded/fuzz.slow.test.ts builds them, and writes their seeds and their setting. */
+/* What the fuzz targets share. test/embedded/fuzz.slow.test.ts builds them, and writes their seeds and setting. */
 #ifndef FUZZ_H
 #define FUZZ_H
 
