@@ -137,8 +137,8 @@ describe("facts that several pages of the explorer show", () => {
     });
 
     it("reports that the committee cannot sign if too few members are up, despite a recent signature", () => {
-      const [slow, waits] = [conditionOf("clock", "its clock is slow"), conditionOf("share", "it has no share")];
-      const health = judged({ 2: away, 4: { condition: slow }, 6: { condition: waits } });
+      const [slow, full] = [conditionOf("clock", "its clock is slow"), conditionOf("disk", "its disk is full")];
+      const health = judged({ 2: away, 4: { condition: slow }, 6: { condition: full } });
       expect(health).to.include({ level: "bad", spare: -1 });
       expect(downIn(health)).to.deep.equal([2, 4, 6]);
       expect(health.words).to.match(/^The committee cannot sign: only 4 of 7 members are up, and 5 are needed/);
