@@ -1,9 +1,11 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { mock } from "node:test";
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
+import { systemClock } from "../../src/base/runtime/clock.js";
 import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import type { AcmeCredential } from "../../src/fleet/acme-credential.js";
 import { type RegistrarFolder, createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
@@ -89,6 +91,28 @@ describe("a running local mesh with ACME", () => {
   it("warns of a credential that it does not renew", async () => {
     await change({ expiry: inDays(29) });
     expect(await said(false)).to.match(/warning: the credential for ACME .* expires at .*`swarmkeep up --acme`/);
+  });
+
+  it("a running local mesh turns to its issuer and grants in its second round, and not in the first", async () => {
+    const [stop, { sleep }] = [new AbortController(), systemClock];
+    let skipped = 0;
+    // The pauses between rounds take no time, and the mesh stops after half an hour of them.
+    systemClock.steady = () => performance.now() + skipped;
+    const pauses = mock.method(systemClock, "sleep", async (milliseconds: number, signal?: AbortSignal) => {
+      if (signal !== stop.signal) return sleep(milliseconds, signal);
+      skipped += milliseconds;
+      if (skipped > 1_800_000) stop.abort("nothing was said");
+    });
+    const progress = { say: (text: string) => stop.abort(text) } as unknown as Progress;
+    try {
+      await keepRenewing({ ...local, running: { ...local.running, stop } }, progress);
+    } finally {
+      pauses.mock.restore();
+      delete systemClock.steady;
+    }
+    // This mesh has no operator's folder, so the attempt shows as a failure.
+    expect(stop.signal.reason).to.contain("The issuer and the grants were not checked: there is no root CA");
+    expect(skipped).to.be.within(300_000, 900_000);
   });
 
   it("gets a warning from doctor if the servers nearly use up the grant, until there is another", async () => {

@@ -93,6 +93,12 @@ describe("SEV-SNP of several generations", () => {
     expect([5, 4].map((snp) => objection(forAll, { root: "Genoa", snp }))).to.deep.equal(["", "snp"]);
   });
 
+  it("a policy refuses evidence that lacks a version for which it has a minimum", () => {
+    const policy = policyOf({ measurements: { launch: LAUNCH }, minimumVersions: { revocationLists: 2 } });
+    expect(objection(policy, { revokedByRoot: [8], revokedByAuthority: [] })).to.equal("");
+    expect(objection(policy, {}), "without CRLs").to.equal("revocationLists");
+  });
+
   it("is added to a policy without lowering the minima of another generation", () => {
     const first = policyFor(sevSnp(), claimsOf(snpMachine({ snp: 24 })), 3_600);
     const both = policyWith(first, sevSnp(), claimsOf(snpMachine({ root: "Turin", snp: 4 })));

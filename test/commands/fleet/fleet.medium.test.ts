@@ -5,10 +5,13 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { formatMeshFile } from "../../../src/base/runtime/mesh-file.js";
+import { REVOCATION_REASON } from "../../../src/base/statements/cose.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { expectSentence, swarmkeep } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { openWorld } from "../../registrar/replacement/world.js";
+import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("fleet and revoke", () => {
   let folder: string;
@@ -106,6 +109,24 @@ describe("fleet and revoke", () => {
       "usage",
       "no-registrar",
     );
+  });
+});
+
+describe("revoke on a ledger", () => {
+  withoutDiskSynchronisation();
+  let world: Awaited<ReturnType<typeof openWorld>>;
+  before(async () => (world = await openWorld()));
+  after(() => world.close());
+
+  it("the command revoke records the given reason on the ledger, and otherwise an unspecified one", async () => {
+    for (const words of [["--device=index:1", "--reason=keyCompromise"], ["--device=index:2"]]) {
+      const { code, stderr } = await swarmkeepInProcess(["revoke", ...words, "--yes", "--data", world.session.folder]);
+      expect(code, stderr).to.equal(0);
+    }
+    const { revocations } = world.mesh;
+    const events = await revocations.queryFilter(revocations.filters.Revoked());
+    const { keyCompromise, unspecified } = REVOCATION_REASON;
+    expect(events.map(({ args }) => Number(args.reason))).to.deep.equal([keyCompromise, unspecified]);
   });
 });
 

@@ -14,6 +14,7 @@ import {
   type Mesh,
   type Signer,
 } from "../../contracts/mesh.js";
+import { register, reportTwoHeads } from "../../contracts/move-fixture.js";
 import { serve, type Served } from "../../ledger/support/serve.js";
 import { codeOf } from "../../errors.js";
 import { openLedger, walletOf } from "../../committee/client/mesh-ledger.js";
@@ -80,6 +81,19 @@ describe("the stake of a validator", () => {
     await mesh.on.networkHelpers.time.increase(unbondingSeconds);
     const paid = await by(SEATED, (sender) => withdrawStake(ledger, sender));
     expect(paid).to.include({ amount: BigInt(minimumStake) });
+  });
+
+  it("a jailed validator can leave jail once it has served its term, and not before", async () => {
+    const JAILED = 6;
+    const { time } = mesh.on.networkHelpers;
+    const jailedUntil = async () => Number((await mesh.registry.validator(walletOf(JAILED).address)).jailedUntil);
+    await register(mesh, JAILED);
+    const tick = (BigInt(await time.latest()) - (await mesh.anchor.start())) / BigInt(PARAMETERS.tickSeconds);
+    await reportTwoHeads(mesh, JAILED, tick);
+    expect(await codeOf(by(JAILED, (sender) => leaveJail(ledger, sender)))).to.equal("still-jailed");
+    await time.increaseTo((await jailedUntil()) + 1);
+    await by(JAILED, (sender) => leaveJail(ledger, sender));
+    expect(await jailedUntil()).to.equal(0);
   });
 
   it("refuses exit, withdrawal and release from jail for an account that is not a validator", async () => {

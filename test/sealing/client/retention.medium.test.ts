@@ -1,6 +1,7 @@
 /** The ordinary life of sealed data; sealing.slow.test.ts has losses, revocation and delegated keys. */
 import { expect } from "chai";
 
+import { withVersion } from "../../../src/sealing/keys/device-keys.js";
 import { CHUNK_LENGTH } from "../../../src/shards/keys/deterministic-aead.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { expectFailure } from "../../device/device-fixture.js";
@@ -49,5 +50,14 @@ describe("sealed data", () => {
     expect(await onDevice(first.data), "a wrong clock has erased nothing").to.equal(text);
     expect(await byMaster(first.data)).to.equal(text);
     expect(world.warnings).to.deep.equal([]);
+  });
+});
+
+describe("the retained keys of a device", () => {
+  it("a device that learns two ends of retention for one key keeps the later one, in either order", () => {
+    const early = { version: 1, until: 90 * DAY, message: new Uint8Array(64).fill(1), opening: null };
+    const late = { ...early, until: 365 * DAY };
+    expect(withVersion([early], late)).to.deep.equal([late]);
+    expect(withVersion([late], early)).to.deep.equal([late]);
   });
 });

@@ -1,16 +1,20 @@
 /** Requests for shards by devices whose key cannot be used for TLS. */
 import { expect } from "chai";
 
+import { toHex0x } from "../../../src/base/encoding/hex.js";
+import { ManifestTree, manifestLeaf } from "../../../src/ca/core/manifest.js";
 import { meshAuthority } from "../../../src/ca/core/x509/x509-authority.js";
 import { deviceCertificateToSign } from "../../../src/ca/core/x509/x509-leaf.js";
 import { Projection } from "../../../src/ledger/projection.js";
 import type { Exchange } from "../../../src/base/net/server.js";
 import { SHARD_PATH } from "../../../src/shards/core/paths.js";
 import { encodeShardRequest, encodeSignedShardRequest, shardRequestToSign } from "../../../src/shards/core/messages.js";
+import { checkRootRequest, rootRequestToSign } from "../../../src/shards/core/root-request.js";
 import { nativeSignatures } from "../../../src/base/runtime/device-signatures.js";
 import { holderRoutes } from "../../../src/shards/node/holder-routes.js";
 import type { Holding } from "../../../src/shards/node/holding.js";
 import { NOW, certificateFields, meshId, p256Holder, seed, signX509, trust } from "../../ca/core/fixtures.js";
+import { codeOfCall } from "../../errors.js";
 import { context } from "../../est/node/est-world.js";
 import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
 
@@ -76,5 +80,21 @@ describe("a signed request for shards", () => {
 
   it("refuses a shard request with an expired certificate", async () => {
     expect(await askAs(device, { expires: NOW })).to.equal("expired");
+  });
+});
+
+describe("a signed request for a device root", () => {
+  it("the first device of a batch can request its root, also if the batch before it ends right there", async () => {
+    const entry = { index: 256, salt: seed("salt"), key: device.key, deviceClass: 0 };
+    const tree = new ManifestTree(manifestLeaf(entry));
+    const batches = [
+      { manifestRoot: toHex0x(seed("first batch")), base: 0n, count: 256n },
+      { manifestRoot: toHex0x(tree.root()), base: 256n, count: 1n },
+    ];
+    const enrolment = { ...entry, fleetId: 1, batch: 1, root: tree.root(), base: 256, count: 1, path: tree.path(0) };
+    const asked = { device: 256, version: 1, recipient: p256Holder("recipient").key, enrolment, certificate: null };
+    const signature = await device.sign(rootRequestToSign(meshId, asked));
+    const known = { meshId, batches, committee: undefined, now: NOW, signatures: nativeSignatures };
+    expect(codeOfCall(() => checkRootRequest({ ...asked, signature }, known))).to.equal("done");
   });
 });
