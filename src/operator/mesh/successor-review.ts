@@ -6,7 +6,7 @@ import { creationProblem } from "../../ledger/moves/creation-check.js";
 import { moveWindow, newestState, storedAddresses } from "../../ledger/moves/stored-state.js";
 import { checkSuccessor } from "../../ledger/moves/successor-check.js";
 import { expectLogsServed } from "../../ledger/node-history.js";
-import { RELEASES, type Release, whyNoTarget } from "../../ledger/release.js";
+import { RELEASES, type Release, releaseOf, whyNoTarget } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type MeshLedger, rootNumber } from "../../committee/client/ledger.js";
 import { type MeshParameters, parametersAt } from "../../committee/client/parameters.js";
@@ -88,8 +88,10 @@ export async function whyOutdated(ledger: MeshLedger, next: MeshAddresses): Prom
 export async function lossesBy({ contracts, endpoint }: MeshLedger, anchor: string): Promise<readonly string[]> {
   const { fleets } = contractsAt(await addressesAt(anchor, endpoint.provider), endpoint.provider);
   const [{ end }, next] = await Promise.all([fleets.adoption(), contracts.fleets.nextIndex()]);
-  // The first copied grant fixes the end, even at 0.
-  const isFixed = end !== 0n || (await fleets.grantCount()) !== 0n;
+  // From release 5 on, the first copied grant fixes the end, even at 0.
+  const isFixed =
+    end !== 0n ||
+    ((await fleets.grantCount()) !== 0n && RELEASES[await releaseOf(anchor, endpoint.provider)].ignoresPredecessor);
   if (!isFixed || next <= end) return [];
   return [
     `warning      the move revokes the devices ${end} to ${next - 1n}, which were registered after its first copy: they have to be registered and enrolled again`,

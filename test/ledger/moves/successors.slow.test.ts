@@ -17,6 +17,8 @@ import { LedgerSource } from "../../../src/ledger/source.js";
 import type { SwarmkeepError } from "../../../src/base/runtime/errors.js";
 import { formatMeshFile, parseMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { abandonedLedger, assertNotMoving, withLedger } from "../../../src/committee/client/ledger.js";
+import { prepareMoveTarget } from "../../../src/operator/mesh/move-target.js";
+import type { OperatorFolder } from "../../../src/operator/mesh/operator-folder.js";
 import { NO_SUCCESSOR, SUCCESSOR } from "../../../src/operator/proposals/kinds/successor.js";
 import { openMeshSource } from "../../../src/committee/node/chain/mesh-source.js";
 import { ShardMapState } from "../../../src/shards/ledger/shard-map-state.js";
@@ -390,6 +392,16 @@ describeMove("2 -> 3", release2, release3, () => {
 });
 
 describeMove("3 -> 4", release3, release4, () => undefined);
+
+describeMove("1 -> 4", release1, release4, () => {
+  it("makes `mesh migrate` fail before it deploys once it has lapsed, since no other successor can be named", async () => {
+    await from.on.networkHelpers.time.increase(31n * DAY);
+    const preparing = withLedger(moving.file, (ledger) =>
+      prepareMoveTarget({} as OperatorFolder, ledger, { say: () => undefined }),
+    );
+    expect(await codeOf(preparing)).to.equal("successor-final");
+  });
+});
 
 describeMove("1 -> 5", release1, newest, () => {
   it("cannot be left as abandoned, since no other can follow", async () => {
