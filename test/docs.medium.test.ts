@@ -26,7 +26,7 @@ const ofParts = readdirSync(join(project, "src"))
 const topPages = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"];
 const pages = [...topPages, ...docs.map((name) => join("docs", name)), ...ofParts];
 
-/** Returns all paths and tables of paths in the cores of the parts, of snapshots and of capabilities: constants named `PATH` or `..._PATH`. */
+/** Returns all paths and tables of paths in the cores of the parts and of snapshots: constants named `PATH` or `..._PATH`. */
 function pathsOfRoutes(): string[] {
   const others = [join("ledger", "snapshot.ts")];
   return readdirSync(join(project, "src"), { recursive: true, encoding: "utf8" })

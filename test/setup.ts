@@ -35,7 +35,8 @@ export function mochaGlobalSetup(): void {
 export function mochaGlobalTeardown(): void {
   setTimeout(() => {
     console.error(`error: the process still runs after its last test, with ${process.getActiveResourcesInfo().join()}`);
-    process.exit(1);
+    // Mocha has a listener that sets the code to its number of failures.
+    process.on("exit", () => (process.exitCode = 1)).exit();
   }, EXIT_MILLISECONDS).unref();
 }
 

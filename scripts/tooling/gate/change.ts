@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 
 export interface Change {
   readonly commit: string;
+  readonly base: string;
   /** The files that differ from the base, committed or not. */
   readonly paths: readonly string[];
 }
@@ -10,22 +11,28 @@ export interface Change {
 /** Where Git cannot tell what has landed, the commits of this time before the last one count as one change. */
 const CHANGE_SECONDS = 3 * 3_600;
 
+/** The base in a shallow clone, against which every file has changed. */
+const EMPTY_TREE = "4b825dc642cb6eb9a060e54bf8d69288fbee4904";
+
 const git = (...words: string[]): string =>
   execFileSync("git", words, { encoding: "utf8", maxBuffer: Infinity }).trim();
 
 function baseOf(commit: string): string {
-  const landed = spawnSync("git", ["merge-base", commit, "origin/main"], { encoding: "utf8" }).stdout.trim();
-  if (landed !== "" && landed !== commit) return landed;
+  for (const main of ["origin/main", "main"]) {
+    const landed = spawnSync("git", ["merge-base", commit, main], { encoding: "utf8" }).stdout.trim();
+    if (landed !== "" && landed !== commit) return landed;
+  }
   const time = Number(git("log", "-1", "--format=%ct", commit));
-  return git("rev-list", "-1", `--min-age=${time - CHANGE_SECONDS}`, commit) || commit;
+  return git("rev-list", "-1", `--min-age=${time - CHANGE_SECONDS}`, commit) || EMPTY_TREE;
 }
 
-/** @param base the last commit before the change */
-export function changeSince(base?: string): Change {
+/** @param given the last commit before the change */
+export function changeSince(given?: string): Change {
   const commit = git("rev-parse", "HEAD");
+  const base = given ?? baseOf(commit);
   const lists = [
-    git("diff", "--name-only", "--no-renames", "-z", base ?? baseOf(commit), "--"),
+    git("diff", "--name-only", "--no-renames", "-z", base, "--"),
     git("ls-files", "--others", "--exclude-standard", "-z"),
   ];
-  return { commit, paths: lists.flatMap((list) => list.split("\0")).filter(Boolean) };
+  return { commit, base, paths: lists.flatMap((list) => list.split("\0")).filter(Boolean) };
 }

@@ -11,6 +11,8 @@ import { type Run, runsOf } from "./runs.js";
 import { type Selection, gateOf } from "./selection.js";
 
 const LOGS = "cache/test-logs";
+/** Ends a command of the gate that hangs. Mocha's timeouts cannot end a test that blocks its process. */
+const RUN_MILLISECONDS = 45 * 60_000;
 const flag = { type: "boolean" } as const;
 const { values } = parseArgs({
   options: {
@@ -43,7 +45,11 @@ function shiftDate(days: string): void {
 }
 
 function select(): Selection {
-  if (!values.all) return gateOf(testFiles(), new Set(promiseTitles().keys()), changeSince(values.base));
+  if (!values.all) {
+    const change = changeSince(values.base);
+    console.error(`The gate checks the ${change.paths.length} files that have changed since ${change.base}.`);
+    return gateOf(testFiles(), new Set(promiseTitles().keys()), change);
+  }
   const [index = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(values.shard)?.slice(1).map(Number) ?? [];
   if (index < 1 || index > count) refuse(`--shard takes i/n with i from 1 to n, not ${values.shard}`);
   return { whole: testFiles().filter((_, i) => i % count === index - 1), promised: [], hasSolidity: index === 1 };
@@ -63,16 +69,21 @@ async function perform({ name, command: [program = "", ...words] }: Run): Promis
   const child = spawn(program, words, { stdio: ["ignore", output, output], detached: true });
   closeSync(output);
   running.add(child);
+  const deadline = values.all
+    ? undefined
+    : setTimeout(() => process.kill(-Number(child.pid), "SIGKILL"), RUN_MILLISECONDS);
   const [status] = await once(child, "exit");
+  clearTimeout(deadline);
   running.delete(child);
   if (hasStopped) return;
   const text = readFileSync(log, "utf8");
   const count = (kind: string): number =>
     Number([...text.matchAll(new RegExp(`^ *(\\d+) ${kind}\\b`, "gm"))].at(-1)?.[1] ?? 0);
   totals.passed += count("passing");
-  const [now, verdict] = [process.uptime(), status === 0 ? "passed" : "FAILED"];
+  const hasPassed = status === 0 && count("passing") > 0;
+  const [now, verdict] = [process.uptime(), hasPassed ? "passed" : "FAILED"];
   console.log(`[at ${Math.round(now)} s] ${verdict} in ${Math.round(now - begun)} s: ${name}`);
-  if (status === 0) return;
+  if (hasPassed) return;
   // A process that crashes prints no summary.
   totals.failed += Math.max(count("failing"), 1);
   failures.push(`${log}:\n${/^ *\d+ failing\b.*/ms.exec(text)?.[0] ?? text.slice(-4_000)}`);
@@ -89,7 +100,7 @@ async function test(selection: Selection): Promise<void> {
   const { background, scenarios, alone } = runsOf(selection, ["--forbid-only", ...options]);
   if (values["days-ahead"] !== undefined) shiftDate(values["days-ahead"]);
   mkdirSync(LOGS, { recursive: true });
-  for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, stop);
+  for (const signal of ["SIGHUP", "SIGINT", "SIGTERM"]) process.once(signal, stop);
   // A scenario needs about one core. The second one starts when the other tests have ended.
   const queue = scenarios.values();
   await Promise.all([drain(queue), drain(background.values()).then(() => drain(queue))]);

@@ -28,6 +28,8 @@ const WIDE_CHANGE = [
   "explorer/pages.slow",
   "registrar/operations.slow",
 ].map((name) => `test/${name}.test.ts`);
+/** Files on which the tests of all parts depend. */
+const UNDER_ALL = /^src\/base\/|^package-lock|^test\/(setup|e2e\/harness)\.ts/;
 /** A scenario takes about as long as this many slow files. */
 const SCENARIO_WEIGHT = 8;
 /** The weight above which a change is wide. It admits the largest single part. */
@@ -47,7 +49,7 @@ function filesOfChange(slow: readonly string[], { paths }: Change): readonly str
   const parts = new Set(paths.map(partOf)).difference(new Set(["e2e"]));
   const own = slow.filter((path) => parts.has(partOf(path)) || paths.includes(path));
   const weight = own.reduce((sum, path) => sum + (isScenario(path) ? SCENARIO_WEIGHT : 1), 0);
-  return weight > MOST_WEIGHT || paths.some((path) => path.startsWith("src/base/")) ? WIDE_CHANGE : own;
+  return weight > MOST_WEIGHT || paths.some((path) => UNDER_ALL.test(path)) ? WIDE_CHANGE : own;
 }
 
 function drawn(files: readonly string[], count: number, commit: string): string[] {
