@@ -19,7 +19,8 @@ import { codeOf } from "../../../errors.js";
 const SIGNATURE = new Uint8Array(96).fill(7);
 const MEMBER: Caller = { kind: "validator", account: "0xa", tlsKey: new Uint8Array(91), by: "certificate" };
 const { signal } = new AbortController();
-const refusal = (code: string) => new SwarmkeepError(code, { kind: "refused", code, advice: "Send the vote again later." });
+const refusal = (code: string) =>
+  new SwarmkeepError(code, { kind: "refused", code, advice: "Send the vote again later." });
 
 const vote = (kind: Vote["kind"], number = 9): Vote => ({
   kind,
