@@ -120,8 +120,10 @@ describe("a CoAP session", () => {
           expect(blockOf(valueOf(answer, OPTION.block1) ?? -1)).to.deep.equal({ number, more, size });
         }
         const parts = [answer.payload];
-        while (blockOf(valueOf(answer, OPTION.block2) ?? 0).more)
+        while (blockOf(valueOf(answer, OPTION.block2) ?? 0).more) {
+          expect(parts.length * size, "the start of an announced block").to.be.below(body.length);
           parts.push((answer = await own.ask([block2(parts.length, size)])).payload);
+        }
         expect(Buffer.concat(parts).equals(body)).to.equal(true);
         expect(parts.length).to.equal(Math.ceil(body.length / size));
         expect(own.bodies).to.have.length(1);
