@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 
 export interface Change {
-  readonly commit: string;
+  /** The last commit before the change. */
   readonly base: string;
   /** The files that differ from the base, committed or not. */
   readonly paths: readonly string[];
@@ -28,11 +28,10 @@ function baseOf(commit: string): string {
 
 /** @param given the last commit before the change */
 export function changeSince(given?: string): Change {
-  const commit = git("rev-parse", "HEAD");
-  const base = given ?? baseOf(commit);
+  const base = git("rev-parse", "--verify", given ?? baseOf(git("rev-parse", "HEAD")));
   const lists = [
     git("diff", "--name-only", "--no-renames", "-z", base, "--"),
     git("ls-files", "--others", "--exclude-standard", "-z"),
   ];
-  return { commit, base, paths: lists.flatMap((list) => list.split("\0")).filter(Boolean) };
+  return { base, paths: lists.flatMap((list) => list.split("\0")).filter(Boolean) };
 }

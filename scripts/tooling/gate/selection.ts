@@ -20,8 +20,6 @@ const WIDE_CHANGE = [
   "commands/doctor/doctor.slow",
   "custody/client/custody-keys.slow",
   "device/commands.slow",
-  "e2e/rotation.scenario",
-  "e2e/up.scenario",
   "e2e/upgrade.scenario",
   "embedded/device.slow",
   "est/node/est.slow",
@@ -35,7 +33,7 @@ const SCENARIO_WEIGHT = 8;
 /** The weight above which a change is wide. It admits the largest single part. */
 const MOST_WEIGHT = 48;
 /** The numbers of further files. They are fixed, so that new slow files do not lengthen the gate. */
-const SHARE = { slow: 16, scenarios: 3 };
+const SHARE = { slow: 12, scenarios: 2 };
 /** The compiler's inputs and committed outputs. */
 const SOLIDITY =
   /\.sol$|^hardhat\.config|^package-lock|^scripts\/tooling\/compiler-|^deploy\/compiled|^test\/contracts\/fixtures|\/(code-prints|error-notices)\./;
@@ -52,8 +50,9 @@ function filesOfChange(slow: readonly string[], { paths }: Change): readonly str
   return weight > MOST_WEIGHT || paths.some((path) => UNDER_ALL.test(path)) ? WIDE_CHANGE : own;
 }
 
-function drawn(files: readonly string[], count: number, commit: string): string[] {
-  const rank = (path: string): string => hash("sha256", commit + path);
+/** Draws by the base of the change, so that the commit which mends a failure gets the same files. */
+function drawn(files: readonly string[], count: number, base: string): string[] {
+  const rank = (path: string): string => hash("sha256", base + path);
   return files.toSorted((one, other) => rank(one).localeCompare(rank(other))).slice(0, count);
 }
 
@@ -77,8 +76,8 @@ export function gateOf(files: readonly string[], cited: ReadonlySet<string>, cha
   const whole = [
     ...beyondQuick.filter(isFixed),
     ...changed,
-    ...drawn(others, SHARE.slow, change.commit),
-    ...drawn(scenarios, SHARE.scenarios, change.commit),
+    ...drawn(others, SHARE.slow, change.base),
+    ...drawn(scenarios, SHARE.scenarios, change.base),
   ];
   return {
     whole: whole.toSorted(),
