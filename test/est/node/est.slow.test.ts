@@ -244,7 +244,7 @@ describe("EST with hostile clients", () => {
     expect(terms()).to.deep.equal({ period: PERIOD, k: 0, notBefore: NOW });
     world.now = NOW + 8;
     expect(await ask(body)).to.deep.equal(GOOD);
-    expect(terms(), "as before").to.deep.equal({ period: PERIOD, k: 0, notBefore: NOW });
+    expect(terms(), "the same serial").to.deep.equal({ period: PERIOD, k: 0, notBefore: NOW + 8 });
 
     const moved = await world.manifestRequest(1);
     const others = { period: PERIOD, k: 3, notBefore: NOW + 6 };

@@ -230,8 +230,8 @@ describe("a one-time signature against the mesh", () => {
       expect(good).to.include({ verified: true, isSignerChecked: true, device: DEVICE, fleetId: 1, version: 1 });
       await revoke(mesh, [0], BIT);
       expectSentence(await run(...onMesh, "--fleet", "1"), "refused", "revoked");
-      expect((await run("--root", good.root)).stdout).to.match(/^good.*\nnot proven .*revoked/);
-      expectSentence(await run("--root", good.root, "--device", "7"), "usage", "option-conflict");
+      expect((await run("--one-time-root", good.root)).stdout).to.match(/^good.*\nnot proven .*revoked/);
+      expectSentence(await run("--one-time-root", good.root, "--device", "7"), "usage", "option-conflict");
     } finally {
       await served.close();
     }
