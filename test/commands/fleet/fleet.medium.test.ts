@@ -6,6 +6,7 @@ import { expect } from "chai";
 
 import { formatMeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { REVOCATION_REASON } from "../../../src/base/statements/cose.js";
+import { heldAlready } from "../../../src/fleet/revocation.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { expectSentence, swarmkeep } from "../../cli/command-line.js";
@@ -127,6 +128,14 @@ describe("revoke on a ledger", () => {
     const events = await revocations.queryFilter(revocations.filters.Revoked());
     const { keyCompromise, unspecified } = REVOCATION_REASON;
     expect(events.map(({ args }) => Number(args.reason))).to.deep.equal([keyCompromise, unspecified]);
+  });
+
+  it("a registrar finds the devices that it holds, and counts no revoked one among them", async () => {
+    for (const words of [["--device=index:0", "--hold"], ["--device=index:3"]]) {
+      const { code, stderr } = await swarmkeepInProcess(["revoke", ...words, "--yes", "--data", world.session.folder]);
+      expect(code, stderr).to.equal(0);
+    }
+    expect(await world.session.connected(({ ledger }) => heldAlready(ledger, [0, 3]))).to.deep.equal([0]);
   });
 });
 
