@@ -175,7 +175,7 @@ describe("the ports of a validator", () => {
     ["a validator that has left jail", CANDIDATE, (one) => callers.change(one, "Jailed", "Unjailed")],
   ];
   for (const [kind, outcomes, become] of VALIDATORS) {
-    it(`answer ${kind}`, async () => {
+    it(`give the right answers to ${kind}`, async () => {
       const { account, bare, certified } = await callers.validator();
       const [byKey, byCertificate] = [await connect(bare), await connect(certified())];
       become(account);
@@ -214,7 +214,7 @@ describe("the ports of a validator", () => {
       ],
     ];
   for (const [kind, outcomes, credentials, become] of OTHERS) {
-    it(`answer ${kind}`, async () => {
+    it(`give the right answers to ${kind}`, async () => {
       const client = await connect(await credentials());
       become?.();
       await expectOutcomes(client, outcomes);

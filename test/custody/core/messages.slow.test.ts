@@ -49,7 +49,7 @@ describe("messages of custodians", () => {
 
     for (const what of ["a new key", "new shares"] as const) {
       for (const fault of FAULTS) {
-        it(`${fault}, for ${what}`, async () => {
+        it(`with the fault ${fault}, for ${what}`, async () => {
           const next = { ...first, version: 2, previous: recordDigest(before), nonce: new Uint8Array(16).fill(2) };
           const another = { ...first, keyId: new Uint8Array(16).fill(8) };
           const previous = what === "a new key" ? undefined : before;
@@ -173,7 +173,7 @@ describe("messages of custodians", () => {
         for (const direction of ["request", "answer"] as const) {
           // HTTP has one answer to each request.
           for (const fault of FAULTS.filter((one) => direction === "request" || one !== "repeated")) {
-            it(`${path}, the ${direction} ${fault}`, async () => {
+            it(`on the route ${path}, the ${direction} ${fault}`, async () => {
               network.attacked = 0;
               for (const victim of [1, 2, 3, 4]) {
                 network.attack = { path, direction, fault, victim };
