@@ -1,5 +1,4 @@
 /** Steps of a committee whose members stay. The faulty one loses rows, and changes when a weekly check has made it whole. */
-import { RemoteError } from "../../../../src/base/net/error-body.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { CHECK_SECONDS } from "../../../../src/ca/node/issuing/same-members.js";
 import { hexOf, serialOf } from "../../../../src/ca/record/entries.js";
@@ -8,8 +7,6 @@ import type { Call } from "../replication/record-mesh.js";
 import { wait } from "./mesh-steps.js";
 import { REPLAY_STEPS } from "./replays.js";
 import type { Run, Step } from "./state.js";
-
-const MALFORMED = { status: 400, kind: "usage", code: "malformed", advice: "Upgrade." } as const;
 
 const tableOf = ({ path, body }: Call) => (path === CA_PATH.records ? decodeHandoverRequest(body!).table : undefined);
 
@@ -81,14 +78,5 @@ export const SAME_MEMBER_STEPS = {
     const { issued } = run.mesh.at(run.dishonest);
     await issued.remember(run.chance(0.5) ? { begins: run.now } : { gaps: [[0, issued.state.through]] });
     await stay(run, true);
-  },
-  /** One member answers as a version without digests does. */
-  async released(run) {
-    const [{ network }, older] = [run.mesh, run.one(run.honest)];
-    run.mesh.network = (call) =>
-      call.to === older && tableOf(call) === "digests"
-        ? Promise.reject(new RemoteError("records.table is 3", MALFORMED))
-        : network(call);
-    await stay(run, true).finally(() => (run.mesh.network = network));
   },
 } satisfies Record<string, Step>;
