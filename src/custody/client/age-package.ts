@@ -6,7 +6,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { installCommand } from "../../base/runtime/installation.js";
 
 /** The version to install, for error messages. */
-const PACKAGE = "age-encryption@0.3.1";
+const PACKAGE = "age-encryption@0.4.0";
 
 export interface AgeEncrypter {
   encrypt(content: Uint8Array | string): Promise<Uint8Array>;
