@@ -15,10 +15,9 @@ const DESCRIPTION = [
 ];
 
 /** anvil has 43 MB, and serves only meshes on one machine, which can also run on geth. */
-const LIBRARIES = [
-  ...Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }),
-  "age-encryption",
-].filter((name) => !name.startsWith("@foundry-rs/anvil"));
+const LIBRARIES = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }).filter(
+  (name) => !name.startsWith("@foundry-rs/anvil"),
+);
 
 /** Types, source maps, other platforms' binaries, and a library's own tests and manual. */
 const UNUSED = /\.([cm]?ts|map|bare)$|^prebuilds\/(?!linux-x64\/)|^(tests?|docs|examples?|benchmarks?)\/|(^|\/)\./;

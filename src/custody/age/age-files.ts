@@ -1,9 +1,11 @@
 /** Files in the format of age, encrypted to an X25519 custody key and decrypted with it. */
-import { ageFormOf, ageRecipient, decodeFileKeyStanza, withHints } from "../core/age-format.js";
+import type { Identity } from "age-encryption";
+
+import { ageRecipient, decodeFileKeyStanza, withHints } from "../core/age-format.js";
 import type { KeyRecord } from "../core/record.js";
+import { ageDecrypt, ageEncrypt } from "../../base/runtime/age.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { decryptFileKey } from "./file-keys.js";
-import { ageEncrypter, loadAge } from "../client/age-package.js";
 import type { KeyAccess } from "../client/custody-keys.js";
 
 /** Limit of a file, which is held in memory. */
@@ -11,19 +13,17 @@ export const MAXIMUM_FILE_BYTES = 1 << 28;
 /** Limit of an encrypted file: age adds a header, and 16 bytes to every 64 KiB. */
 export const MAXIMUM_ENCRYPTED_BYTES = MAXIMUM_FILE_BYTES + (1 << 20);
 
-/** Encrypts a file, without custodians. @throws SwarmkeepError `age-missing` */
+/** Encrypts a file, without custodians. */
 export async function encryptFile(record: KeyRecord, content: Uint8Array): Promise<Uint8Array> {
-  return (await ageEncrypter(ageRecipient(record))).encrypt(content);
+  return ageEncrypt(content, { recipients: [ageRecipient(record)] });
 }
 
 /**
  * Decrypts an age file, also one in its text form.
- * @throws SwarmkeepError `age-missing`, `age-recipient`, `age-file`, and errors from `decryptFileKey`
+ * @throws SwarmkeepError `age-recipient`, `age-file`, and errors from `decryptFileKey`
  */
 export async function decryptFile(access: KeyAccess, record: KeyRecord, file: Uint8Array): Promise<Uint8Array> {
-  const { Decrypter, armor } = await loadAge();
-  const decrypter = new Decrypter();
-  decrypter.addIdentity({
+  const identity: Identity = {
     async unwrapFileKey(stanzas) {
       const all = stanzas.map(({ args, body }) => ({ words: args, body }));
       const wrapped = all.flatMap((stanza) => decodeFileKeyStanza(stanza) ?? []);
@@ -35,17 +35,6 @@ export async function decryptFile(access: KeyAccess, record: KeyRecord, file: Ui
         advice: "Decrypt it with the key whose recipient the sender used; `swarmkeep keys list` prints all of them.",
       });
     },
-  });
-  try {
-    const isText = ageFormOf(file) === "text";
-    return await decrypter.decrypt(isText ? armor.decode(Buffer.from(file).toString("latin1")) : file);
-  } catch (cause) {
-    if (cause instanceof SwarmkeepError) throw cause;
-    throw new SwarmkeepError(`the file is incomplete or was not made by age: ${(cause as Error).message}`, {
-      kind: "refused",
-      code: "age-file",
-      advice: "Get the file again from its sender.",
-      cause,
-    });
-  }
+  };
+  return ageDecrypt(file, { identities: [identity] }, "the file");
 }

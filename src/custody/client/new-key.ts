@@ -57,10 +57,7 @@ export interface KeySettings {
   readonly approvers?: readonly Uint8Array[];
   /** Folders for the recovery files, one for each; `recovery` in the client's folder by default. */
   readonly recoveryTo?: readonly string[];
-  /**
-   * Age recipients (`age1...`) to which the recovery files are encrypted: one for each, or one for all. Needs
-   * `age-encryption`.
-   */
+  /** Age recipients (`age1...`) to which the recovery files are encrypted: one for each, or one for all. */
   readonly recoveryRecipients?: readonly string[];
   /** Number of approvals that a deletion needs besides this client's; one by default. */
   readonly deletionApprovals?: number;

@@ -11,7 +11,6 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
-import { ageFormOf } from "../core/age-format.js";
 import { approversOf, isAmong, missingApprovers } from "../core/approval.js";
 import { type AttestationRequirement, requirementText } from "../core/attested.js";
 import type { KeyPolicy } from "../core/policy.js";
@@ -26,7 +25,7 @@ import {
 } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { RECOVERY_STANZA, keepPrevious } from "../../base/runtime/key-material.js";
-import { type AgeEncrypter, ageEncrypter } from "./age-package.js";
+import { type AgeLock, ageEncrypt, ageFormOf, checkedRecipient } from "../../base/runtime/age.js";
 import { isBegunWithoutNote, separateMacFile } from "./early-files.js";
 import { CustodianClient } from "./custodian-client.js";
 import { exportedRecord } from "./exported-keys.js";
@@ -47,7 +46,7 @@ export interface RecoveryFile {
   /** The key's attestation requirement when the file was written, for the client that takes a lost one's place. */
   readonly requirement?: AttestationRequirement | undefined;
   /** If set, the file is encrypted when it is written. */
-  readonly encrypter?: AgeEncrypter | undefined;
+  readonly lock?: AgeLock | undefined;
   /**
    * A note in the client's folder that lets a repeated creation recognise this recovery file. It stores the file's
    * digest, pin, recipient and previous digest.
@@ -138,7 +137,7 @@ export async function writeRecoveryFile({
   identity,
   record,
   requirement,
-  encrypter,
+  lock,
   note,
   replaces,
   earlier,
@@ -151,7 +150,7 @@ export async function writeRecoveryFile({
     onlyAttested: requirement && requirementText(requirement),
   };
   const text = `${JSON.stringify(content, undefined, 2)}\n`;
-  const written = (await encrypter?.encrypt(text)) ?? new TextEncoder().encode(text);
+  const written = lock === undefined ? new TextEncoder().encode(text) : await ageEncrypt(text, lock, RECOVERY_STANZA);
   const [digest, present] = [toHex0x(sha256(written)), await digestAt(path)];
   if (present !== undefined && present !== replaces) throw recoveryExists(path);
   if (note !== undefined) {
@@ -180,7 +179,7 @@ export async function forgetAttempt(folder: KeyFolder, name: string, { plan }: K
 
 /**
  * Writes a file with a new private key.
- * @throws SwarmkeepError `recovery-exists`, and errors from `ageEncrypter` and the file system
+ * @throws SwarmkeepError `recovery-exists`, and errors from `checkedRecipient` and the file system
  */
 export async function newRecoveryFile(
   path: string,
@@ -194,9 +193,9 @@ export async function newRecoveryFile(
 }
 
 async function drawnFile(path: string, recipient: string | undefined): Promise<RecoveryFile> {
-  const encrypter = recipient === undefined ? undefined : await ageEncrypter(recipient, RECOVERY_STANZA);
+  const lock = recipient === undefined ? undefined : { recipients: [await checkedRecipient(recipient)] };
   const key = await generateTlsKey();
-  return { path, identity: await tlsIdentity(key).finally(() => key.fill(0)), record: undefined, encrypter };
+  return { path, identity: await tlsIdentity(key).finally(() => key.fill(0)), record: undefined, lock };
 }
 
 /**

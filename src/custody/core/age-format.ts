@@ -91,13 +91,6 @@ export function withHints(wrapped: readonly WrappedFileKey[], stanzas: readonly 
   });
 }
 
-/** The form of a file that age has encrypted; undefined for other files. */
-export function ageFormOf(file: Uint8Array): "binary" | "text" | undefined {
-  const start = String.fromCharCode(...file.subarray(0, 40));
-  if (start.startsWith("age-encryption.org/")) return "binary";
-  return start.startsWith("-----BEGIN AGE ENCRYPTED FILE-----") ? "text" : undefined;
-}
-
 /** `AGE-PLUGIN-SWARMKEEP-1...`: names the key, and contains no secret. */
 export function ageIdentity({ plan }: KeyRecord): string {
   return bech32.encodeFromBytes(IDENTITY, plan.keyId).toUpperCase();
