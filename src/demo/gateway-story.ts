@@ -24,8 +24,8 @@ import { initialiseValidator, readAccount } from "../daemon/settings.js";
 import type { Progress } from "../terminal/progress.js";
 import { DEVICE_SCOPE, FLEET_POLICY, type Fleet, certify } from "./fleet-story.js";
 import { BATCH, nameDevices } from "./names.js";
-import { type LocalMesh, gatewayFolder, startGateway, patiently, until } from "../local/local-mesh.js";
-import { SCOPE } from "../local/validator-folders.js";
+import { type LocalMesh, startGateway, patiently, until } from "../local/local-mesh.js";
+import { SCOPE, gatewayFolder } from "../local/validator-folders.js";
 
 const ETHER = 10n ** 18n;
 const NAME = "gateway";

@@ -8,7 +8,7 @@ import * as v from "../base/encoding/schema.js";
 import { killAtExit } from "../base/runtime/children.js";
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { OWNED_ENVIRONMENT, type OwnerMessage } from "../base/runtime/owner.js";
+import { OWNED_ENVIRONMENT, type OwnerMessage, type ShareRequest } from "../base/runtime/owner.js";
 import { rotateLog } from "./log-rotation.js";
 
 export interface DaemonOptions {
@@ -25,6 +25,8 @@ export interface DaemonOptions {
   readonly signal: AbortSignal;
   /** An IPC message that the process receives before it starts working. */
   readonly firstMessage?: OwnerMessage;
+  /** Gets the process's IPC messages, also before it is ready. */
+  readonly onMessage?: ((message: ShareRequest) => void) | undefined;
 }
 
 export interface DaemonProcess {
@@ -68,6 +70,7 @@ export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess
   // Pass a callback, so that sending on a closed channel emits no `error` event. `ended` reports the exit.
   const send = (message: OwnerMessage): void => void child.send(message, () => undefined);
   if (options.firstMessage !== undefined && child.pid !== undefined) send(options.firstMessage);
+  child.on("message", (message: ShareRequest) => options.onMessage?.(message));
   let stopping = false;
   const ended = new Promise<SwarmkeepError | undefined>((resolve) => {
     child.once("error", (cause) => resolve(endedError(options, "cannot be started", cause)));

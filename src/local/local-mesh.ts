@@ -36,6 +36,7 @@ import type { Progress } from "../terminal/progress.js";
 import { chainClock } from "./chain-time.js";
 import { quorumOf } from "../base/statements/quorum.js";
 import { Absences } from "./absences.js";
+import { approveOwnRepair } from "./local-repairs.js";
 import { type RunningValidators, startLocalValidator } from "./local-validators.js";
 import { startKeptChain } from "./chain/kept-chain.js";
 import type { DaemonProcess, ExplorerProcess } from "./daemon-process.js";
@@ -43,7 +44,13 @@ import { type RunningChain, attachNode } from "./development-node.js";
 import { startGethNode } from "./geth/geth-node.js";
 import { awaitLostRevocations, expectFinalBlocks } from "./lost-blocks.js";
 import { deadlinesOfRoots, obstacleAt, obstacleOfKeys, obstacleOfRefusal } from "./obstacle.js";
-import { initialiseAll, validatorFolder, validatorName, validatorsElsewhere } from "./validator-folders.js";
+import {
+  gatewayFolder,
+  initialiseAll,
+  validatorFolder,
+  validatorName,
+  validatorsElsewhere,
+} from "./validator-folders.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
 import { type Workspace, seatsOf } from "./workspace.js";
 
@@ -92,11 +99,6 @@ export function holdEpoch(running: Running, holdsEpoch: boolean): void {
   for (const validator of [...running.validators, running.gateway]) validator?.send({ holdsEpoch });
 }
 
-/** Data folder of the gateway's validator. */
-export function gatewayFolder({ folder }: Workspace): string {
-  return folder.file("validators", "gateway");
-}
-
 export async function startGateway(workspace: Workspace, running: Running): Promise<void> {
   running.gateway = await startValidatorProcess({
     name: "the gateway's validator",
@@ -106,6 +108,7 @@ export async function startGateway(workspace: Workspace, running: Running): Prom
     logFile: workspace.folder.file("logs", "gateway.log"),
     signal: running.stop.signal,
     holdsEpoch: running.holdsEpoch,
+    onShareRequest: (request) => void approveOwnRepair(workspace, gatewayFolder(workspace), request),
   });
 }
 

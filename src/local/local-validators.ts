@@ -3,6 +3,7 @@ import { parseListen } from "../base/net/endpoint.js";
 import { portsOrFree } from "../base/net/free-ports.js";
 import type { Progress } from "../terminal/progress.js";
 import type { Absences } from "./absences.js";
+import { approveOwnRepair } from "./local-repairs.js";
 import { supervise } from "./supervision.js";
 import { validatorFolder, validatorName } from "./validator-folders.js";
 import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
@@ -29,15 +30,17 @@ export async function startLocalValidator(
 ): Promise<ValidatorProcess> {
   const [name, side] = [validatorName(number), ended?.ready["side"]];
   const [sidePort] = typeof side === "string" ? await portsOrFree([parseListen(side).port]) : [];
+  const dataFolder = validatorFolder(workspace, number);
   const started = await startValidatorProcess({
     name,
-    dataFolder: validatorFolder(workspace, number),
+    dataFolder,
     meshFile: workspace.folder.file("operator", "mesh.json"),
     passphraseFile: workspace.passphraseFile,
     logFile: workspace.folder.file("logs", `validator-${number}.log`),
     signal: running.stop.signal,
     holdsEpoch: running.holdsEpoch,
     sidePort,
+    onShareRequest: (request) => void approveOwnRepair(workspace, dataFolder, request),
   });
   // Sort by name: validators become ready in any order, and users rely on the first validator's address.
   running.validators = [...running.validators.filter((one) => one !== ended), started].sort((a, b) =>

@@ -34,6 +34,11 @@ export function validatorFolder({ folder }: Workspace, number: number): string {
   return folder.file("validators", String(number));
 }
 
+/** Data folder of the gateway's validator. */
+export function gatewayFolder({ folder }: Workspace): string {
+  return folder.file("validators", "gateway");
+}
+
 /** Returns the numbers of the validators whose folders were taken away after the founding, to run on other machines. */
 export async function validatorsElsewhere(workspace: Workspace): Promise<number[]> {
   if ((await readIfPresent(workspace.folder.file("operator", "mesh.json"))) === undefined) return [];

@@ -1,4 +1,5 @@
 /** Runs a validator as a separate process: `swarmkeep validator run`, with its log in a file. */
+import type { ShareRequest } from "../base/runtime/owner.js";
 import { type DaemonProcess, startDaemon } from "./daemon-process.js";
 
 export interface ValidatorProcessOptions {
@@ -13,6 +14,8 @@ export interface ValidatorProcessOptions {
   readonly holdsEpoch?: boolean | undefined;
   /** Overrides the side port in the validator's settings. */
   readonly sidePort?: number | undefined;
+  /** Called whenever the validator tries to have its share repaired. */
+  readonly onShareRequest?: (request: ShareRequest) => void;
 }
 
 export type ValidatorProcess = DaemonProcess;
@@ -22,5 +25,6 @@ export async function startValidatorProcess(options: ValidatorProcessOptions): P
   const { name, dataFolder, meshFile, passphraseFile, logFile, signal, holdsEpoch = false } = options;
   const words = ["validator", "run", "--data", dataFolder, "--mesh", meshFile, "--passphrase-file", passphraseFile];
   if (options.sidePort !== undefined) words.push("--side-port", String(options.sidePort));
-  return startDaemon({ name, words, logFile, endCode: "validator-ended", signal, firstMessage: { holdsEpoch } });
+  const messages = { firstMessage: { holdsEpoch }, onMessage: options.onShareRequest };
+  return startDaemon({ name, words, logFile, endCode: "validator-ended", signal, ...messages });
 }

@@ -343,6 +343,7 @@ export function parseHex(text: string, what: string, length?: number): Uint8Arra
 
 /** Advice for commands that people look for in another group. */
 const ELSEWHERE: ReadonlyMap<string | undefined, string> = new Map([
+  ["tighten", "No command is needed: tightening is automatic."],
   ["revoke", "Devices are revoked with `swarmkeep revoke`."],
   [
     "status",
@@ -354,6 +355,7 @@ const ELSEWHERE: ReadonlyMap<string | undefined, string> = new Map([
 const REMOVED: ReadonlyMap<string | undefined, string> = new Map([
   ["require-origin", "Use `shards open --fleet` or `shards open --device`, which require a proven origin."],
   ["accept-forged", "Leave it out, and open the file with the key alone: no bundle, fleet or device."],
+  ["tighten", "Leave it out: tightening is automatic."],
   ["refuse-ended", "Leave it out: an ended key is always refused."],
 ]);
 

@@ -35,8 +35,9 @@ function commandsBelow(command: Command, words: readonly string[]): string[] {
 
 /** Whether one step of the checklist names the line's export, or its command and option. */
 function isInChecklist(line: string): boolean {
-  const [, name, command = line.slice("command ".length), option] =
-    /^export \S+ (\w+)|^command (.*?) (--\S+)/.exec(line) ?? [];
+  const item = line.replace(/ -h, --help$/, "");
+  const [, name, command = item.slice("command ".length), option] =
+    /^export \S+ (\w+)|^command (.*?) (--\S+)/.exec(item) ?? [];
   return checklistNames(name === undefined ? [command, ...(option === undefined ? [] : [option])] : [name]);
 }
 
@@ -81,6 +82,8 @@ describe("a former spelling", () => {
 describe("an option that was removed", () => {
   for (const [line, advice] of Object.entries({
     "shards open file --out - --require-origin=proven": "--fleet",
+    "validator init --scope geo:u33 --listen 127.0.0.1:7000 --tighten": "automatic",
+    "validator tighten": "automatic",
     "shards open file --out - --accept-forged": "the key alone",
     "shards verify file --signature file --refuse-ended": "always refused",
   })) {

@@ -171,7 +171,7 @@ function onStoredMesh(): void {
   it("accepts a forwarded handshake until the commands that doctor advises have run", async () => {
     expect(unprotected).to.deep.equal(byAllThree("done"));
     const commands = new Set(advised.map((line) => line.split(" ").slice(1, 3).join(" ")));
-    expect([...commands]).to.have.members(["fleet tighten", "validator tighten", "fleet erase-keys"]);
+    expect([...commands]).to.have.members(["fleet tighten", "fleet erase-keys"]);
     expect((await advice()).join()).not.to.contain("tighten");
   });
 

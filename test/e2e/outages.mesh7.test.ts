@@ -13,6 +13,7 @@ import { tlsTransport } from "../../src/device/open.js";
 import { openDeviceStore } from "../../src/device/store.js";
 import type { Transport } from "../../src/device/mesh/transport.js";
 import { withSender } from "../../src/committee/client/ledger.js";
+import { approveRepair } from "../../src/committee/node/office/repair-approvals.js";
 import { holdDevices } from "../../src/fleet/revocation.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { splitList } from "../../src/ca/core/x509/list-changes.js";
@@ -178,7 +179,7 @@ describe("a swarm with outages", () => {
     expect(await verifier.judge((challenge) => agent.prove(challenge))).to.include({ accepted: true });
   });
 
-  it("a member that lost its share gets it from the others, and continues to sign", async () => {
+  it("a member that lost its share gets it from the others after their approval, and continues to sign", async () => {
     const validator = mesh.validator(2);
     const before = await validator.inOffice();
     await validator.kill();
@@ -187,6 +188,14 @@ describe("a swarm with outages", () => {
     expect(files).not.to.deep.equal([]);
     for (const name of files) await rm(join(folder, name));
     await validator.start();
+    const account = await eventually("it asks for an approval", async () => {
+      const { reason } = await validator.health();
+      return /--restored (0x\w+)/.exec(reason ?? "")?.[1];
+    });
+    const { groupKeys, registry } = mesh.ledger.contracts;
+    const [epoch, { endpoint }] = [Number(await groupKeys.epoch()), await registry.validator(account)];
+    const approval = { account, endpoint, epoch, expiry: Math.floor(Date.now() / 1_000) + 3_600 };
+    for (const { place } of mesh.validators) await approveRepair(place.folder, approval);
     const after = await validator.inOffice();
     expect(after).to.include({ seat: before.seat, groupKey: before.groupKey });
     expect(await readFile(validator.logFile, "utf8")).to.include("the share was repaired");

@@ -48,11 +48,12 @@ async function loseNoRevocation(folder: string, enrol: string): Promise<void> {
   const intact = await readFile(settings);
   await writeFile(settings, "{");
   await rm(damaged, { recursive: true });
+  await rm(join(folder, "validators", "3", "ceremonies"), { recursive: true });
   const again = await start();
   expect(again.printed).to.contain("Continuing without validator 3");
   await writeFile(settings, intact);
   const explorer = /^explorer +(http:\S+)$/m.exec(again.printed)?.[1];
-  await eventually("the repaired validator is started, rebuilds its database, and signs", async () => {
+  await eventually("the repaired validator is started, rebuilds its database, gets its share, and signs", async () => {
     const { seats } = (await (await fetch(`${explorer}/api/health`)).json()) as {
       seats: { condition?: { state: string } }[];
     };

@@ -1,7 +1,7 @@
 /**
  * Makes child processes exit with their parent (the "owner"), even if the parent is killed. The parent can also tell a
- * child validator to send no transaction that ends the current epoch, which postpones the next rotation. A standalone
- * validator never receives that request.
+ * child validator to send no transaction that ends the current epoch, which postpones the next rotation. A child
+ * validator asks the parent to approve the repair of its share. A standalone validator has no such messages.
  */
 
 /** Environment variable that tells a process that its IPC channel is for {endWithOwner}. */
@@ -15,7 +15,20 @@ export interface OwnerMessage {
   readonly holdsEpoch: boolean;
 }
 
+/** The only message of a child to its parent: the validator is trying to have its share of that epoch repaired. */
+export interface ShareRequest {
+  readonly account: string;
+  readonly epoch: number;
+}
+
+let isOwned = false;
 let holdsEpoch = false;
+
+/** Does nothing in a standalone process. */
+export function askOwnerForShare(request: ShareRequest): void {
+  // Pass a callback, so that sending on a closed channel emits no `error` event.
+  if (isOwned) process.send?.(request, () => undefined);
+}
 
 /** Returns whether the parent wants this process to send no transaction that ends the epoch. */
 export function isEpochHeldByOwner(): boolean {
@@ -29,6 +42,7 @@ export function endWithOwner(): void {
   delete process.env[OWNED];
   const end = (): void => void process.kill(process.pid, "SIGTERM");
   if (!process.connected) return end();
+  isOwned = true;
   process.once("disconnect", end);
   process.on("message", (message: OwnerMessage) => ({ holdsEpoch } = message));
   process.channel?.unref();

@@ -124,7 +124,6 @@ export const EXAMPLES: readonly string[] = [
   'validator approve-p256-root "$CODE"',
   'validator approve-shard-master "$CODE" --fleet 1',
   "validator declare-compromise --mesh mesh.json",
-  "validator tighten",
   "validator replace-tls-key --mesh mesh.json",
   'validator history --account "$ACCOUNT" --mesh mesh.json',
   "validator claim --mesh mesh.json",

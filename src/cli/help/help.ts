@@ -28,7 +28,7 @@ const SECTIONS: Readonly<Record<string, Readonly<Record<string, readonly string[
     "Add contracts:": ["directory", "attestation-log", "anonymous-credentials"],
   },
   validator: {
-    "Run a validator:": ["join", "run", "approve", "init", "apply", "tighten", "replace-tls-key", "declare-compromise"],
+    "Run a validator:": ["join", "run", "approve", "init", "apply", "replace-tls-key", "declare-compromise"],
     "Stake and rewards:": ["history", "claim", "stake", "exit", "withdraw", "unjail"],
   },
   fleet: {

@@ -18,7 +18,7 @@ const REMEDIES: ReadonlyMap<string | null, string> = new Map<Cause, string>([
   ["network", "Open or forward the port of its registered address for the other validators."],
   [
     "share",
-    "Read its log. The other members repair a share within minutes, if a quorum of them runs and needs no approval.",
+    "A quorum of the other members has to run. If it has lost its share, their operators also have to approve the repair: its log has the command.",
   ],
   ["quorum", OTHERS],
   ["lease", OTHERS],

@@ -18,7 +18,6 @@ import { type Found, walk } from "../folders/walk.js";
 import { type CommandContext, action, loaded } from "../../terminal/command.js";
 import { type Finding, attempt, failure, ok, warning } from "./finding.js";
 import { type Examined, checkDisk, checkFiles, checkPassphrase, checkPermissions } from "./folder-checks.js";
-import { checkShareRepair } from "./repair-check.js";
 import { NOT_RUNNING, checkRole } from "./role-checks.js";
 
 interface DoctorOptions extends RoleOption {
@@ -105,7 +104,6 @@ async function examine(
     const ofRole = await attempt("process", () => checkRole(folder));
     add(inner, inner === "" ? ofRole : ofRole.filter(({ message }) => message !== NOT_RUNNING));
   }
-  if ([...roles.values()].includes("validator")) add("", await attempt("share-repair", () => checkShareRepair(root)));
   const file =
     meshFile ?? ["mesh.json", "operator/mesh.json"].map((name) => join(root, name)).find((one) => existsSync(one));
   const ofLedger = async (): Promise<readonly Finding[]> => {

@@ -21,7 +21,6 @@ export type Check =
   | "signing"
   | "fleets"
   | "shards"
-  | "share-repair"
   | "batches"
   | "channel-keys"
   | "device-keys"

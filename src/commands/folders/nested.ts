@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { hasDataFolder, roleOfFolder } from "../../base/runtime/data-folder.js";
+import { roleOfFolder } from "../../base/runtime/data-folder.js";
 import { isInNodeFolder } from "./node-entries.js";
 import { isTransient } from "./roles.js";
 import { type Found, walk } from "./walk.js";
@@ -16,10 +16,4 @@ export async function rolesWithin(root: string): Promise<Map<string, string>> {
     if (existsSync(join(root, path, "folder.json"))) roles.set(path, await roleOfFolder(join(root, path)));
   }
   return roles;
-}
-
-/** Returns the paths of the validators' data folders among `root` and its nested folders. */
-export async function validatorsWithin(root: string): Promise<string[]> {
-  if (!(await hasDataFolder(root))) return [];
-  return [...(await rolesWithin(root))].flatMap(([inner, role]) => (role === "validator" ? join(root, inner) : []));
 }

@@ -11,7 +11,6 @@ import { syncAll } from "../../base/runtime/file-group.js";
 import { lockHolder, takeLock } from "../../base/runtime/lock.js";
 import { readPassphrase } from "../../base/runtime/passphrase.js";
 import { isWindows } from "../../base/runtime/windows-files.js";
-import { isValidatorTightened, tightenValidator } from "../../committee/node/office/repair-approvals.js";
 import { dateApprovedMasters } from "../../shards/node/approved-masters.js";
 import { type ArchiveSource, type Manifest, badBackup, unpack } from "./archive.js";
 import { rolesWithin } from "./nested.js";
@@ -70,7 +69,6 @@ export async function restore(
       await expectUnused(folder);
       await carryRevocations(folder, draft);
       await keepWithheld(folder, draft);
-      await keepTightened(folder, draft);
       if (HAS_SHARDS.includes(manifest.role) || isWholeMesh(manifest.role))
         laterShards = await (await import("./later-shards.js")).keepLaterShards(folder, draft, manifest);
       if (manifest.role === "device")
@@ -144,15 +142,6 @@ async function keepWithheld(folder: string, draft: string): Promise<void> {
     await carryWithholding(join(folder, inner, "batches"), join(draft, inner, "batches"));
     const { carryCompromised } = await import("../../fleet/former-ca/compromised-keys.js");
     await carryCompromised(join(folder, inner), join(draft, inner));
-  }
-}
-
-/** Keeps validators tightened if that was done after the backup. */
-async function keepTightened(folder: string, draft: string): Promise<void> {
-  for (const [inner, role] of await rolesWithin(draft)) {
-    if (role !== "validator") continue;
-    // A damaged folder is the usual reason for a restore, so an unreadable setting must not stop it.
-    if (await isValidatorTightened(join(folder, inner)).catch(() => true)) await tightenValidator(join(draft, inner));
   }
 }
 

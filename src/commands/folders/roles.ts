@@ -103,9 +103,9 @@ const CUSTOMERS = "For a key in custody that was created or rotated since, its o
 
 const AFTER_RESTORE: Readonly<Record<string, readonly string[]>> = {
   validator: [
-    "Make sure that the original is stopped, then start it with `swarmkeep validator run`. The other members repair its shares.",
-    "Tightened members do so only after their operators have approved `swarmkeep mesh handover --restored ACCOUNT`.",
-    "If `swarmkeep validator tighten` or `replace-tls-key` was used after the backup, run it again.",
+    "Make sure that the original is stopped, then start it with `swarmkeep validator run`.",
+    "The other members repair its shares after their operators have approved `swarmkeep mesh handover --restored ACCOUNT`.",
+    "If `swarmkeep validator replace-tls-key` was used after the backup, run it again.",
     "Only --replace keeps a later `swarmkeep validator approve-shard-master`. Without it, run that again.",
     "If it has a node of a consortium's ledger, start that first with `swarmkeep chain run`.",
     "If the original ran after the backup began, it signs nothing until another committee takes office or a certificate period is over. `swarmkeep mesh handover` ends that wait early.",

@@ -41,7 +41,6 @@ export function registerSiteJoin(group: Command, validator: (group: Command) => 
       const publicly = (address: string): string => formatEndpoint({ host, port: parseEndpoint(address).port });
       await perform(context, validator, [
         "init",
-        "--tighten",
         `--operator=${name}`,
         `--scope=${before?.scope ?? `grp:${name}`}`,
         `--listen=${listen}`,

@@ -25,7 +25,6 @@ import {
   writeMemberFile,
 } from "../../daemon/settings.js";
 import { type NodeOptions, initialiseNode, nodeSettingsOf } from "../../chain/node-folder.js";
-import { tightenValidator } from "../../committee/node/office/repair-approvals.js";
 import { action, describe, parseAmount } from "../../terminal/command.js";
 import {
   type IpfsOptions,
@@ -49,7 +48,6 @@ import { registerDeclare } from "./declare.js";
 import { registerReplaceTlsKey } from "./replace-tls-key.js";
 import { registerRewards } from "./rewards.js";
 import { registerStake } from "./stake.js";
-import { registerTighten } from "./tighten.js";
 
 interface InitOptions extends KeystoreOptions, IpfsOptions, NodeOptions, DailyFeesOptions {
   readonly operator?: string;
@@ -73,7 +71,6 @@ interface InitOptions extends KeystoreOptions, IpfsOptions, NodeOptions, DailyFe
   readonly postEvery?: string;
   readonly maxFee?: string;
   readonly monthlyStakes?: string;
-  readonly tighten?: boolean;
   readonly customer?: readonly string[];
 }
 
@@ -150,7 +147,6 @@ export function register(group: Command): void {
         "post every n-th scheduled revocation head to the ledger, or 0 for none; auto, the default for a new validator, posts after each change and before the posted head expires",
       )
       .option("--max-fee <gwei>", "highest price per gas for its transactions (default: 500)")
-      .option("--tighten", "also run `validator tighten`")
       .addOption(dailyFeesOption())
       .addOption(customerOption()),
   )
@@ -181,7 +177,6 @@ export function register(group: Command): void {
             cost: keystoreCost(options),
             ipfsNetwork: options.ipfsNetwork,
           });
-          if (options.tighten === true) await tightenValidator(folder.path);
           if (node !== undefined) await initialiseNode(folder.path, node);
           const { operator } = options;
           const member = operator === undefined ? { account } : await writeMemberFile(folder, account, operator);
@@ -240,7 +235,6 @@ export function register(group: Command): void {
   registerApproveP256Root(group);
   registerApproveShardMaster(group);
   registerDeclare(group);
-  registerTighten(group);
   registerReplaceTlsKey(group);
   registerRewards(group);
   registerStake(group);

@@ -1,5 +1,5 @@
 /** The committee in a validator: ceremonies, terms of office, rotation, repairs of shares, and measurements. */
-import { isEpochHeldByOwner } from "../../base/runtime/owner.js";
+import { askOwnerForShare, isEpochHeldByOwner } from "../../base/runtime/owner.js";
 import { RELEASES, releaseOf } from "../../ledger/release.js";
 import { PATH } from "../core/api.js";
 import { MeasuringRunner } from "./measuring/measuring.js";
@@ -73,6 +73,7 @@ export async function openCommittee(
   const ownRepair = new OwnRepair({
     ...common,
     projection,
+    onAttempt: (epoch) => askOwnerForShare({ account, epoch }),
     onRepaired: (office, shares) => ceremony.adopt(office.ceremony, shares),
   });
   signingStatus.repairAdvice = () => ownRepair.advice;

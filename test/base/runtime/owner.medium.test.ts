@@ -82,4 +82,22 @@ describe("an owned process", () => {
       child.kill();
     }
   });
+
+  it("asks for its share over the channel, unlike a process that only has a channel", async () => {
+    const script = `
+      import { askOwnerForShare, endWithOwner } from ${built("base/runtime/owner.js")};
+      endWithOwner();
+      askOwnerForShare({ account: "0x11", epoch: 2 });
+      process.send("last");
+    `;
+    async function firstMessage(variables: object): Promise<unknown> {
+      const child = spawn(process.execPath, ["--input-type=module", "-e", script], {
+        stdio: ["ignore", "ignore", "inherit", "ipc"],
+        env: { ...process.env, ...variables },
+      });
+      return (await once(child, "message").finally(() => child.kill()))[0];
+    }
+    expect(await firstMessage(OWNED_ENVIRONMENT)).to.deep.equal({ account: "0x11", epoch: 2 });
+    expect(await firstMessage({})).to.equal("last");
+  });
 });

@@ -6,6 +6,7 @@ import { openNodeFolder } from "../../../src/chain/node-folder.js";
 import { chainStatus } from "../../../src/chain/operation.js";
 import { command, succeed } from "../processes.js";
 import { eventually } from "../waiting.js";
+import { approveUntilSigning } from "./approving.js";
 import { type Consortium, publishAddresses } from "./consortium.js";
 import type { Behaviour } from "./endpoint-proxy.js";
 import type { Fault, Kind, Variant } from "./plan.js";
@@ -80,11 +81,18 @@ const CAUSES: Causes = {
     return () => site.setClock(0);
   },
 
-  async "lost folder"({ node, validator, data, backup }, folder) {
+  async "lost folder"(site, folder, { sites }) {
+    const { node, validator, data, backup } = site;
     const start = await kill(...{ site: [node, validator], "chain/data": [node], issued: [validator] }[folder]);
     await rm(folder === "site" ? data : join(data, folder), { recursive: true, maxRetries: 5 });
-    // Only the backup, which is as old as the mesh, still has the site's keys.
-    return folder === "site" ? () => succeed(["restore", backup, "--data", data]).then(start) : start;
+    if (folder !== "site") return start;
+    return async () => {
+      // Only the backup, which is as old as the mesh, still has the site's keys.
+      await succeed(["restore", backup, "--data", data]);
+      start();
+      // Not awaited, so that the wait counts towards the site's recovery, whose failure the checker reports.
+      approveUntilSigning(site, sites).catch(console.log);
+    };
   },
 
   async pruning(site) {

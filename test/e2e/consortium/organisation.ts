@@ -1,5 +1,5 @@
 /** One organisation's machine: a network namespace, a home folder with the usual data folders, and its own passphrase. */
-import { copyFile, mkdir } from "node:fs/promises";
+import { copyFile, mkdir, readFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 
 import { Service, signalAll } from "../campaign/service.js";
@@ -14,6 +14,7 @@ export class Organisation {
   readonly passphrase: string;
   readonly node: Service;
   readonly validator: Service;
+  readonly #logOf: (group: string) => string;
 
   /** @param folders `homes` for its home folder, and `logs` for those of its daemons */
   constructor(name: string, host: Host, folders: { readonly homes: string; readonly logs: string }) {
@@ -21,8 +22,9 @@ export class Organisation {
     this.host = host;
     this.home = join(folders.homes, name);
     this.passphrase = `the passphrase of ${name}`;
+    this.#logOf = (group) => join(folders.logs, `${group}-${name}.log`);
     const service = (group: string, ...words: string[]): Service => {
-      const log = join(folders.logs, `${group}-${name}.log`);
+      const log = this.#logOf(group);
       return new Service(
         () => daemon([group, "run", ...words], log, this.#environment(), host),
         (code) => console.log(`${group} of ${name} has exited with ${code}`),
@@ -30,6 +32,11 @@ export class Organisation {
     };
     this.node = service("chain", "--chain-file", this.file("chain.json"));
     this.validator = service("validator", "--mesh", this.file("mesh.json"));
+  }
+
+  /** Returns how often its validator has got its share from the other members. */
+  async countRepairs(): Promise<number> {
+    return (await readFile(this.#logOf("validator"), "utf8")).split("the share was repaired").length - 1;
   }
 
   /** Returns the path of a file in its home folder. */

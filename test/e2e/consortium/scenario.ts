@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { rm, writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 
 import { CHAIN_PARAMETERS } from "../../../src/committee/client/chains.js";
@@ -103,9 +103,19 @@ async function despitePause(one: Organisation, line: string): Promise<string> {
   return outcome;
 }
 
-async function requestHandover(proposer: Organisation, operators: readonly Organisation[]): Promise<void> {
-  await proposer.run(`mesh handover ${MESH} --out ~/handover.json`);
+/** @param restored a member whose share is repaired before the proposal is submitted */
+async function requestHandover(
+  proposer: Organisation,
+  operators: readonly Organisation[],
+  restored?: Organisation,
+): Promise<void> {
+  const member = restored && (await readFile(restored.data("validator", "member.json"), "utf8"));
+  const release = member === undefined ? "" : ` --restored ${(JSON.parse(member) as { account: string }).account}`;
+  const repairsBefore = await restored?.countRepairs();
+  await proposer.run(`mesh handover ${MESH}${release} --out ~/handover.json`);
   await approve(operators, proposer.file("handover.json"), /ends early/);
+  if (restored !== undefined)
+    await until("the share is repaired", async () => (await restored.countRepairs()) !== repairsBefore);
   await proposer.run(`mesh handover --statement ~/handover.json ${MESH}`);
 }
 
@@ -188,7 +198,7 @@ async function loseDisk(): Promise<void> {
     const { members } = await east.json<MeshStatus>(`mesh status ${MESH}`);
     return members.some(({ operatorName, answers }) => operatorName === "west" && answers === true);
   });
-  await requestHandover(east, [east, south, harbour]);
+  await requestHandover(east, [east, south, harbour], west);
   await untilWorking(lasting);
 }
 

@@ -12,7 +12,7 @@ import { visibleText } from "../../../base/statements/text.js";
 import type { Contact } from "../../../ledger/members.js";
 import type { RepairApproval, RepairRequest } from "../../core/repair.js";
 import type { InOffice } from "../signing-status.js";
-import { approveRepair, isValidatorTightened, readRepairApproval } from "./repair-approvals.js";
+import { approveRepair, readRepairApproval } from "./repair-approvals.js";
 import type { Confirmation } from "./repair-confirmation.js";
 
 /** Seconds for which an approval outlasts its first use, since the attempt may fail at another helper. */
@@ -60,11 +60,10 @@ export class RepairGuard {
    * @throws SwarmkeepError `repair-unconfirmed`, `repair-not-approved`, and file errors
    */
   async expectAllowed(order: RepairRequest, account: string, term: Term): Promise<void> {
-    const { folder, hasAcknowledged } = this.#options;
     const isApproved = (await this.#approval(account, term)) !== undefined;
     const objection = await this.#objection(order, account, term, isApproved);
     if (objection !== undefined) this.#refuse(order, account, "unconfirmed", repairUnconfirmed(objection));
-    if (!isApproved && (await isValidatorTightened(folder)) && (await hasAcknowledged(order)))
+    if (!isApproved && (await this.#options.hasAcknowledged(order)))
       this.#refuse(order, account, "not-approved", notApproved(account));
   }
 

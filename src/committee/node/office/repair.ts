@@ -34,6 +34,8 @@ export interface OwnRepairOptions {
   readonly projection: Projection;
   readonly clock: Clock;
   readonly log: Logger;
+  /** Called before each attempt. */
+  readonly onAttempt: (epoch: number) => void;
   readonly onRepaired: (office: Office, shares: SharePair) => void;
 }
 
@@ -66,12 +68,15 @@ export class OwnRepair {
   /** Starts the repair. Returns immediately. */
   begin(office: Office, committee: Committee, seat: number): void {
     this.close();
-    const { channel, projection, clock, log, onRepaired } = this.#options;
+    const { channel, projection, clock, log, onAttempt, onRepaired } = this.#options;
     this.#stop = new AbortController();
     const { signal } = this.#stop;
     const peers = registeredPeers(projection, committee.accounts, seat, channel);
     const ceremony = Number(office.ceremony);
-    const onOrder = (order: RepairRequest): void => void (this.#order = repairId(order));
+    const onOrder = (order: RepairRequest): void => {
+      this.#order = repairId(order);
+      onAttempt(committee.epoch);
+    };
     const onRefusal = ({ code }: RemoteError): void => {
       const advice = adviceFor(code, committee.accounts.get(seat) as string);
       if (advice === undefined || advice === this.#advice) return;

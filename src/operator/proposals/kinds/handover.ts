@@ -44,10 +44,7 @@ export const HANDOVER = new ProposalKind<"Handover", HandoverFields, HandoverOpt
     description:
       "propose to end the epoch now, so that a restored validator signs again; with --statement, collect the committee's signature and submit it",
     options: [
-      [
-        "--restored <address>",
-        "a member that has lost its share: the approval also lets tightened validators repair it",
-      ],
+      ["--restored <address>", "a member that has lost its share: the approval also lets the other members repair it"],
       LIFETIME,
     ],
   },

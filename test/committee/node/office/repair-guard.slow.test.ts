@@ -14,7 +14,7 @@ import { type Logger, silentLogger } from "../../../../src/base/runtime/log.js";
 import { createMetrics } from "../../../../src/base/runtime/metrics.js";
 import { PATH, encodeStatus } from "../../../../src/committee/core/api.js";
 import { type RepairApproval, encodeRepairRequest } from "../../../../src/committee/core/repair.js";
-import { approveRepair, tightenValidator } from "../../../../src/committee/node/office/repair-approvals.js";
+import { approveRepair } from "../../../../src/committee/node/office/repair-approvals.js";
 import { askForConfirmation } from "../../../../src/committee/node/office/repair-confirmation.js";
 import { RepairGuard, USED_APPROVAL_SECONDS } from "../../../../src/committee/node/office/repair-guard.js";
 import { OwnRepair } from "../../../../src/committee/node/office/repair.js";
@@ -36,8 +36,11 @@ describe("the helpers of a share repair", () => {
   afterEach(() => Promise.all(closing.splice(0).map((close) => close())));
   after(removeScratchFolders);
 
-  /** Four running members. They share one folder of approvals, one log and the TLS key. */
-  async function mesh({ hasAcknowledged = true } = {}) {
+  /**
+   * Four running members. They share one folder of approvals, one log and the TLS key. By default the late one has
+   * missed the ceremony, so that only its confirmation protects its share.
+   */
+  async function mesh({ hasAcknowledged = false } = {}) {
     const folder = await scratchFolder();
     await mkdir(join(folder, "approvals"));
     const [lines, metrics] = [[] as string[], createMetrics(false)];
@@ -72,11 +75,13 @@ describe("the helpers of a share repair", () => {
     }
 
     const log = logTo(() => events.emit("advised"));
+    const attempts = new Set<number>();
     const own = new OwnRepair({
       channel,
       projection,
       clock,
       log,
+      onAttempt: (epoch) => attempts.add(epoch),
       onRepaired: (_, shares) => events.emit("repaired", shares),
     });
     closing.push(() => own.close());
@@ -105,7 +110,8 @@ describe("the helpers of a share repair", () => {
     }
 
     return {
-      folder,
+      attempts,
+      epoch: committee.epoch,
       account,
       lines,
       metrics,
@@ -180,9 +186,8 @@ describe("the helpers of a share repair", () => {
     expect(await ask()).to.equal("repair-unconfirmed");
   });
 
-  it("release an acknowledged share only after an approval if tightened, and not to a copy", async () => {
-    const { folder, account, own, ask, approve, loseShare, advised, repaired, isShare } = await mesh();
-    await tightenValidator(folder);
+  it("release an acknowledged share only after an approval, and not to a copy", async () => {
+    const { account, own, ask, approve, loseShare, advised, repaired, isShare } = await mesh({ hasAcknowledged: true });
     loseShare();
     await advised;
     expect(own.advice).to.contain(`swarmkeep mesh handover --restored ${account}`);
@@ -193,8 +198,8 @@ describe("the helpers of a share repair", () => {
   });
 
   it("accept no approval of another member, address or epoch, and no expired or used one", async () => {
-    const { folder, ask, serve, approve, repair, stopOriginal } = await mesh();
-    await Promise.all([tightenValidator(folder), stopOriginal(), serve(LATE, [CONFIRMS_ALL])]);
+    const { ask, serve, approve, repair, stopOriginal } = await mesh({ hasAcknowledged: true });
+    await Promise.all([stopOriginal(), serve(LATE, [CONFIRMS_ALL])]);
     const changes = [
       { account: "0x11" },
       { endpoint: "other.example:1" },
@@ -211,10 +216,18 @@ describe("the helpers of a share repair", () => {
     expect(await ask()).to.equal("repair-not-approved");
   });
 
-  it("need no approval for a member that missed the ceremony, even if tightened", async () => {
-    const { folder, loseShare, repaired, isShare } = await mesh({ hasAcknowledged: false });
-    await tightenValidator(folder);
+  it("need no approval for a member that missed the ceremony", async () => {
+    const { loseShare, repaired, isShare } = await mesh({ hasAcknowledged: false });
     loseShare();
     expect(isShare(await repaired)).to.equal(true);
+  });
+
+  it("leave a copy's order unreported: a member tells `up` only of its own attempts", async () => {
+    const { ask, attempts, epoch, loseShare, repaired } = await mesh();
+    await ask();
+    expect([...attempts]).to.deep.equal([]);
+    loseShare();
+    await repaired;
+    expect([...attempts]).to.deep.equal([epoch]);
   });
 });
