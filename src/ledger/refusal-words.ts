@@ -5,6 +5,8 @@ export const ALREADY_KNOWN = /already ?known|already imported|\bknown transactio
 export const NO_FUNDS = /insufficient ?funds|enough funds|up-?front cost.* exceeds/i;
 export const WRONG_NONCE = /nonce.{0,20}too (low|high)|invalid nonce/i;
 export const NONCE_AHEAD = /nonce.{0,20}too high/i;
+/** geth's refusal of a gas limit and a fee whose product exceeds `--rpc.txfeecap`. */
+export const ABOVE_FEE_CAP = /exceeds the configured cap/i;
 /** The refusals of the block tag `finalized` by a node that does not know it, or has no such block. */
 export const NO_FINAL_TAG = /finali[sz]ed|block ?tag|unknown block|invalid (argument|param|block)|hex string/i;
 /** Hardhat's answer to a transaction that it has mined at once, and that failed without revert data. */

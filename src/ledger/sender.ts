@@ -23,8 +23,16 @@ import type { JournalEntry, PaymentJournal, StoredPayment } from "./payment-jour
 import { revertError } from "./reverts.js";
 import { hexNumber } from "./source.js";
 import type { Allowance, Ration } from "./spending/allowance.js";
-import { ALREADY_KNOWN, MINED_AND_FAILED, NONCE_AHEAD, NO_FUNDS, WRONG_NONCE, rpcError } from "./refusal-words.js";
-import { type Fees, MAXIMUM_FEE, demandedFees, feesOf, gasLimitOf, noFunds } from "./transaction-cost.js";
+import {
+  ABOVE_FEE_CAP,
+  ALREADY_KNOWN,
+  MINED_AND_FAILED,
+  NONCE_AHEAD,
+  NO_FUNDS,
+  WRONG_NONCE,
+  rpcError,
+} from "./refusal-words.js";
+import { type Fees, MAXIMUM_FEE, aboveFeeCap, demandedFees, feesOf, gasLimitOf, noFunds } from "./transaction-cost.js";
 
 const TRANSFER_GAS = 21_000n;
 /** Nodes require a fee that is 10% higher to replace a transaction; 12.5% satisfies that after rounding. */
@@ -217,6 +225,7 @@ export class TransactionSender {
       const { said } = rpcError(refusal);
       if (said !== undefined && value === 0n) {
         if (NO_FUNDS.test(said)) throw noFunds(this.address, call.action, refusal);
+        if (ABOVE_FEE_CAP.test(said)) throw aboveFeeCap(call.action, refusal);
         // "Too low" is also the answer to a request that a gateway has repeated after the block.
         if (!WRONG_NONCE.test(said)) throw refusal;
         // A development chain was set back.
@@ -377,8 +386,8 @@ export class TransactionSender {
       .filter(({ maxFeePerGas }) => maxFeePerGas <= this.#maximumFee);
     for (const fees of [...raised, sent.fees]) {
       try {
-        await this.#broadcast(sent, fees, call.action, true);
-        return;
+        const refusal = await this.#broadcast(sent, fees, call.action, true);
+        if (!ABOVE_FEE_CAP.test(rpcError(refusal).said ?? "")) return;
       } catch (error) {
         // The higher fee is above a spending limit, or could not be recorded.
         if (!(error instanceof SwarmkeepError)) throw error;
@@ -415,11 +424,14 @@ export class TransactionSender {
       await sent.entry?.store({ nonce, gasLimit, ...fees, hashes: [...sent.hashes, String(hash)] });
       sent.hashes.push(String(hash));
     }
+    const earlierFees = sent.fees;
     sent.fees = fees;
     try {
       await this.#endpoint.send("eth_sendRawTransaction", [raw]);
     } catch (error) {
       const { said = "", data } = rpcError(error);
+      // The node would refuse each higher fee too, so later versions start from the last one below its cap.
+      if (ABOVE_FEE_CAP.test(said)) sent.fees = earlierFees;
       if (NO_FUNDS.test(said)) this.#allowance?.report(transaction.data, noFunds(this.address, action, error));
       // Development nodes execute at once and answer with the revert, although the transaction is mined.
       if (data === undefined && !ALREADY_KNOWN.test(said) && !MINED_AND_FAILED.test(said)) {

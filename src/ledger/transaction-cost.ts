@@ -106,4 +106,10 @@ export function noFunds(account: string, action: string, cause: unknown): Ledger
   return new LedgerError("unsendable", message, { account }, cause);
 }
 
+export function aboveFeeCap(action: string, cause: unknown): LedgerError {
+  const message = `the node refuses to ${action}: ${rpcError(cause).said}`;
+  const advice = "Start the node with `geth --rpc.txfeecap=0`, or wait until fees fall. Then repeat the command.";
+  return new LedgerError("unsendable", message, {}, cause, advice);
+}
+
 const smaller = (a: bigint, b: bigint): bigint => (a < b ? a : b);

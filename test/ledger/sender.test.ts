@@ -6,7 +6,7 @@ import { TransactionSender } from "../../src/ledger/sender.js";
 import { eventually } from "../e2e/waiting.js";
 import { endpointOf, startChain, type TestChain } from "./support/chain.js";
 import { failure } from "./support/failure.js";
-import { Proxy } from "./support/proxy.js";
+import { type Call, Proxy } from "./support/proxy.js";
 
 describe("the sender of transactions", () => {
   let chain: TestChain;
@@ -79,6 +79,33 @@ describe("the sender of transactions", () => {
     expect(seconds()[1]?.hash).to.equal(seconds()[0]?.hash);
     await chain.mine();
     await done.finally(() => hasty.close());
+  });
+
+  describe("behind a node with a cap on fees", () => {
+    const REFUSAL = "tx fee (1.20 ether) exceeds the configured cap (1.00 ether)";
+    const feeOf = ({ params }: Call): bigint => Transaction.from(String(params[0])).maxFeePerGas ?? 0n;
+    const isSending = ({ method }: Call): boolean => method === "eth_sendRawTransaction";
+
+    it("a sender names the node's option if its first offer is above the cap", async () => {
+      proxy.refuse = (asked) => (isSending(asked) ? REFUSAL : undefined);
+      const { code, message, advice } = await failure(sender.send(call));
+      expect([code, message]).to.deep.equal(["unsendable", `the node refuses to do something: ${REFUSAL}`]);
+      expect(advice).to.contain("--rpc.txfeecap=0");
+    });
+
+    it("a sender repeats its last accepted offer once higher ones are above the cap", async () => {
+      await chain.rpc("evm_setAutomine", false);
+      const offers = (): bigint[] => proxy.calls.filter(isSending).map(feeOf);
+      proxy.refuse = (asked) =>
+        isSending(asked) && feeOf(asked) > (offers()[0] ?? feeOf(asked)) ? REFUSAL : undefined;
+      const hasty = new TransactionSender({ endpoint, wallet: new Wallet(`0x${"42".repeat(32)}`), replaceAfterMs: 20 });
+      const done = hasty.send(call);
+      await eventually("five offers are made", async () => offers()[4], 10);
+      await chain.mine();
+      await done.finally(() => hasty.close());
+      const [accepted, refused] = offers();
+      expect(offers().slice(0, 5)).to.deep.equal([accepted, refused, accepted, refused, accepted]);
+    });
   });
 
   it("cancels a pending transaction of an earlier process without raising the fee of the next one", async () => {

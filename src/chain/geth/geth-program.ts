@@ -21,7 +21,8 @@ const GAS_LIMIT = 60_000_000;
 const BLOCK_FORKS = "homestead eip150 eip155 eip158 byzantium constantinople petersburg istanbul berlin london";
 const TIME_FORKS = "shanghai cancun prague osaka";
 
-export const GETH_STORAGE = [
+/** The options that a consortium's geth and that of `up` share. */
+export const GETH_OPTIONS = [
   "--cache=128",
   // Without a write buffer, a crash loses the state of 128 blocks, instead of all since the buffer was last full.
   "--cache.gc=0",
@@ -29,6 +30,9 @@ export const GETH_STORAGE = [
   // drops old hashes from its index, after 27 days at one block per second.
   "--history.transactions=0",
   "--history.logs=0",
+  // By default geth refuses a transaction that offers over 1 ether in all, which a large revocation does in a flood.
+  // Senders have limits of their own.
+  "--rpc.txfeecap=0",
 ];
 
 /**

@@ -7,7 +7,7 @@ import * as v from "../../base/encoding/schema.js";
 import { type NodeProcess, type NodeProcessOptions, startNodeProcess } from "../../ledger/node-process.js";
 import { formatEndpoint } from "../../base/net/endpoint.js";
 import { readIfPresent, readLimited, writeAtomically } from "../../base/runtime/atomic-file.js";
-import { GETH, GETH_STORAGE, gethEnvironment, osakaRules } from "../geth/geth-program.js";
+import { GETH, GETH_OPTIONS, gethEnvironment, osakaRules } from "../geth/geth-program.js";
 import { type GethSocket, askGeth } from "../geth/geth-socket.js";
 import { GAS_LIMIT } from "../bridge/proposal.js";
 import type { ChainFile, ChainGenesis } from "../chain-file.js";
@@ -151,7 +151,7 @@ export async function startGeth(
       `--syncmode=${syncMode}`,
       "--history.state=10000",
       "--datadir.minfreedisk=64",
-      ...GETH_STORAGE,
+      ...GETH_OPTIONS,
     ],
     env: gethEnvironment(),
     ready: /IPC endpoint opened/,

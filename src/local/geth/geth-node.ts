@@ -14,7 +14,7 @@ import { type Clock, pause } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";
 import { BlockProducer } from "./block-producer.js";
-import { GETH, GETH_STORAGE, expectGeth, gethEnvironment, localGenesis } from "../../chain/geth/geth-program.js";
+import { GETH, GETH_OPTIONS, expectGeth, gethEnvironment, localGenesis } from "../../chain/geth/geth-program.js";
 import { type GethSocket, openGethSocket, serveOnLoopback } from "../../chain/geth/geth-socket.js";
 import { RecentBlocks } from "./recent-blocks.js";
 
@@ -26,9 +26,9 @@ export interface GethOptions {
 }
 
 const LOOPBACK = "127.0.0.1";
-const ALONE = ["--nodiscover", "--maxpeers=0", "--nat=none"];
+export const ALONE = ["--nodiscover", "--maxpeers=0", "--nat=none"];
 /** geth's configuration file. It is needed because no command-line option closes the peer-to-peer port. */
-const SETTINGS = '[Node.P2P]\nListenAddr = ""\nNoDial = true\n';
+export const NO_PEER_PORT = '[Node.P2P]\nListenAddr = ""\nNoDial = true\n';
 const IN_USE = "finds its database in use by another geth";
 /** How long to wait for a geth process left by a killed `swarmkeep up`, which writes its state before exiting. */
 const RELEASE_MILLISECONDS = 30_000;
@@ -44,7 +44,7 @@ export async function startGethNode({ folder, port, clock }: GethOptions): Promi
   await makeFolder(folder);
   const genesis = join(folder, "genesis.json");
   if ((await readIfPresent(genesis)) === undefined) await writeAtomically(genesis, await localGenesis());
-  await writeAtomically(join(folder, "settings.toml"), SETTINGS);
+  await writeAtomically(join(folder, "settings.toml"), NO_PEER_PORT);
   const recent = await RecentBlocks.open(join(folder, "recent"));
   let child: NodeProcess | undefined;
   let socket: GethSocket | undefined;
@@ -99,7 +99,7 @@ function startGeth(folder: string, genesis: string, socket: string): Promise<Nod
     ...ALONE,
     "--datadir.minfreedisk=256",
     "--syncmode=full",
-    ...GETH_STORAGE,
+    ...GETH_OPTIONS,
   ];
   const start = (): Promise<NodeProcess> =>
     startNodeProcess({

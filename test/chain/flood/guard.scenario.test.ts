@@ -16,6 +16,7 @@ import { startGeth } from "../../../src/chain/node/geth.js";
 import { Endpoint } from "../../../src/ledger/endpoint.js";
 import { TransactionSender } from "../../../src/ledger/sender.js";
 import { deployContracts } from "../../../src/operator/mesh/deployment.js";
+import { MAXIMUM_FEE, MAXIMUM_GAS } from "../../../src/ledger/transaction-cost.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { eventually } from "../../e2e/waiting.js";
 import { failure } from "../../ledger/support/failure.js";
@@ -154,6 +155,15 @@ describe("a ledger node in a flood", function () {
     expect(await tipOf(sender.send(call))).to.be.at.least(2 * FLOOD_TIP_WEI);
     leastPending = 0;
     expect((await thief.stop()).isBroke).to.equal(false);
+  });
+
+  it("a ledger node takes a transaction that offers more than geth's default cap of one ether", async () => {
+    const nonce = Number(await endpoint.send("eth_getTransactionCount", [FOUNDER.address, "pending"]));
+    const fees = { maxFeePerGas: MAXIMUM_FEE, maxPriorityFeePerGas: MAXIMUM_FEE / 2n };
+    const request = { type: 2, chainId: endpoint.chainId, nonce, to: FOUNDER.address, gasLimit: MAXIMUM_GAS, ...fees };
+    const hash = await endpoint.send("eth_sendRawTransaction", [await FOUNDER.signTransaction(request)]);
+    const mined = async () => (await endpoint.send("eth_getTransactionReceipt", [hash])) ?? undefined;
+    expect(await eventually("it is mined", mined)).to.include({ status: "0x1" });
   });
 
   it("deploys the contracts at the high price, and keeps a sender within its own limit", async () => {
