@@ -21,7 +21,7 @@ const local = { chainType: "l1", hardfork: "osaka", chainId: 31337 } as const;
 const bench = task("bench", "Measures the figures of docs/design/figures.md: all, or those named")
   .addVariadicArgument({
     name: "names",
-    description: "gas, offchain, growth, or names of operations",
+    description: "gas, amsterdam, offchain, growth, or names of operations",
     type: ArgumentType.STRING,
     defaultValue: [],
   })

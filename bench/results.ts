@@ -9,6 +9,15 @@ import { OFFCHAIN } from "./offchain.js";
 
 export const GAS_FILE = new URL("./results/gas.json", import.meta.url);
 export const OFFCHAIN_FILE = new URL("./results/offchain.json", import.meta.url);
+export const AMSTERDAM_FILE = new URL("./results/amsterdam.json", import.meta.url);
+
+/** The gas of each priced operation under Amsterdam, and the version of geth that has measured it. */
+export interface AmsterdamGas {
+  readonly geth: string;
+  readonly gas: Record<string, number>;
+}
+
+export const readAmsterdam = (): AmsterdamGas => JSON.parse(readFileSync(AMSTERDAM_FILE, "utf8")) as AmsterdamGas;
 
 /** Returns the rows of a file; none if it does not exist yet. */
 export function readRows<Row>(file: URL): readonly Row[] {

@@ -1,8 +1,8 @@
 /**
- * `npm run bench [-- gas | offchain | growth | fleetAt1M | <operation>...]`: measures, stores the results, and prints them with
+ * `npm run bench [-- gas | amsterdam | offchain | growth | fleetAt1M | <operation>...]`: measures, stores the results, and prints them with
  * their goals.
  */
-import { execFile, spawnSync } from "node:child_process";
+import { execFile, execFileSync, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
@@ -14,9 +14,10 @@ import { GAS } from "./gas.js";
 import { reasonForMiss } from "./misses.js";
 import { OFFCHAIN } from "./offchain.js";
 import { fleetAt1M } from "./offchain/fleetAt1M.js";
-import { GAS_FILE, OFFCHAIN_FILE, readRows, storeGas, storeOffchain } from "./results.js";
+import { GAS_FILE, OFFCHAIN_FILE, readAmsterdam, readRows, storeGas, storeOffchain } from "./results.js";
 
 const MEASURE = fileURLToPath(new URL("../dist/bench/measure.js", import.meta.url));
+const AMSTERDAM = fileURLToPath(new URL("./amsterdam.ts", import.meta.url));
 /** Figures that start a Hardhat network load its configuration, which imports TypeScript. */
 const TYPESCRIPT = new URL("../scripts/tooling/typescript.mjs", import.meta.url).href;
 
@@ -26,6 +27,7 @@ export async function bench({ names: given }: { names: string[] }): Promise<void
     names.length === 0 || names.includes(kind) || names.includes(operation);
   const known = new Set([
     "gas",
+    "amsterdam",
     "offchain",
     "growth",
     "fleetAt1M",
@@ -38,6 +40,10 @@ export async function bench({ names: given }: { names: string[] }): Promise<void
     const gas = await figure.measure();
     storeGas(figure, gas);
     show(figure, gas, "gas");
+  }
+  if (names.length === 0 || names.includes("amsterdam")) {
+    if (isInstalled("geth")) execFileSync(process.execPath, ["--import", TYPESCRIPT, AMSTERDAM], { stdio: "inherit" });
+    else console.log(`${"amsterdam".padEnd(32)} not measured: geth is not installed`);
   }
   /** Values of figures that were measured together with an earlier one. */
   const together = new Map<string, number>();
@@ -59,7 +65,7 @@ export async function bench({ names: given }: { names: string[] }): Promise<void
   }
   if (names.length === 0 || names.includes("growth")) await writeGrowth();
   writeFigures();
-  writeCosts(readRows(GAS_FILE), readRows(OFFCHAIN_FILE));
+  writeCosts(readAmsterdam(), readRows(GAS_FILE), readRows(OFFCHAIN_FILE));
 }
 
 function isInstalled(program: string): boolean {

@@ -7,12 +7,15 @@ import { chainOf } from "./chains.js";
 import { type ListTimes, freshnessSeconds } from "../../base/statements/mesh-times.js";
 
 const DAY = 86_400;
-/** Gas for each operation. Rotation and measurement are totals for the committee. A test checks these figures. */
+/**
+ * Gas for each operation under Amsterdam; under Osaka, an epoch takes a quarter less. Rotation and measurement are totals
+ * for the committee. A test checks these figures.
+ */
 const GAS = {
   head: 220_000,
   checkpoint: 215_000,
-  rotation: (seats: number): number => 467_000 + 288_000 * seats,
-  measurement: (seats: number): number => 235_000 * seats,
+  rotation: (seats: number): number => 502_000 + 416_000 * seats,
+  measurement: (seats: number): number => 305_000 + 271_000 * seats,
 } as const;
 /**
  * Balance that is treated as unspendable, in gas. A node accepts a transaction only if the account could pay its gas

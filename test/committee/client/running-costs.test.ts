@@ -18,8 +18,10 @@ const onEthereum = (seats: number) => ({ chainId: 1n, seats, parameters: CHAIN_P
 
 describe("running costs", () => {
   it("estimates running costs within 5% of the measured gas", () => {
-    const rows = JSON.parse(readFileSync("bench/results/gas.json", "utf8")) as { operation: string; gas: number }[];
-    const gas = (name: string): number => rows.find(({ operation }) => operation === name)?.gas ?? NaN;
+    const measured = JSON.parse(readFileSync("bench/results/amsterdam.json", "utf8")) as {
+      gas: Record<string, number>;
+    };
+    const gas = (name: string): number => measured.gas[name] ?? NaN;
     for (const seats of [7, 16]) {
       const { heads, epochs } = dailyGas(onEthereum(seats), 1);
       expect(heads / (144 * (gas("postHead") + gas("postCheckpoint")))).to.be.within(0.95, 1.05);
@@ -32,7 +34,7 @@ describe("running costs", () => {
     expect(postingInterval({ ...onEthereum(7), chainId: 31_337n }, "auto")).to.equal(1);
     expect(dailyGas(onEthereum(7), 0).heads).to.equal(0);
     expect(costOfDay(onEthereum(7), 2n * GWEI).text).to.equal(
-      "about 0.0298 ETH a day (14.9 million gas at 2 gwei), up to 0.00425 ETH for one validator",
+      "about 0.0327 ETH a day (16.4 million gas at 2 gwei), up to 0.00468 ETH for one validator",
     );
   });
 

@@ -43,10 +43,10 @@ describe("the funds of a validator", () => {
 
   it("warns of low funds in health, metrics and log until they are refilled", async () => {
     const { state, metrics, later } = watched();
-    expect(await later(ETHER)).to.include({ balanceWei: String(ETHER), fundsDaysLeft: 468.7, fundsWarning: null });
-    expect((await later(ETHER / 100n)).fundsWarning).to.contain("0xabc has 0.01 ETH, which lasts about 3.7 days");
+    expect(await later(ETHER)).to.include({ balanceWei: String(ETHER), fundsDaysLeft: 426.2, fundsWarning: null });
+    expect((await later(ETHER / 100n)).fundsWarning).to.contain("0xabc has 0.01 ETH, which lasts about 3.4 days");
     expect(await metrics.text())
-      .to.contain("swarmkeep_funds_left_seconds 319680\n")
+      .to.contain("swarmkeep_funds_left_seconds 293760\n")
       .and.to.contain("swarmkeep_balance_wei 1");
     expect(await later(0n)).to.include({ fundsDaysLeft: 0 });
     expect(await later(undefined)).to.include({ fundsDaysLeft: 0 });
