@@ -1,11 +1,11 @@
 /* Checks the device's own standing, and fetches the revocation list (docs/protocol/agent.md, section 6). */
 #include "device.h"
 
-enum { HOUR = 3600, SHORTEST_PAUSE_SECONDS = 5 };
+enum { HOUR = 3600, SHORTEST_PAUSE_SECONDS = 5, LOCAL_FRESHNESS = 40, LOCAL_PAUSE_SECONDS = 30 };
 
 /* Returns the greatest age of a head while the mesh works. Its lifetime's last digit states that (times.md). */
 static uint64_t freshness_of(sk_head head) {
-  static const uint16_t stated[10] = {[1] = 1800, [2] = 3600, [3] = 4900, [4] = 40};
+  static const uint16_t stated[10] = {[1] = 1800, [2] = 3600, [3] = 4900, [4] = LOCAL_FRESHNESS};
   const uint64_t lifetime = head.expires - sk_min(head.issued, head.expires);
   return stated[lifetime % 10] == 0 ? lifetime : sk_min(lifetime, stated[lifetime % 10]);
 }
@@ -13,7 +13,10 @@ static uint64_t freshness_of(sk_head head) {
 /* Returns the pause of a client. Without an outage budget, it is the time between an agent's confirmations. */
 static uint64_t usual_pause(const sk_device *device, sk_head head) {
   const uint64_t lag = (head.expires - sk_min(head.issued, head.expires) - freshness_of(head)) / 5;
-  return lag < HOUR ? freshness_of(head) / 6 : sk_min(lag, 6 * HOUR / (device->trust.committee.faults + 1) - 120);
+  if (lag < HOUR) return freshness_of(head) / 6;
+  /* A mesh on one machine has so few devices that all of them can ask often. */
+  if (freshness_of(head) == LOCAL_FRESHNESS) return LOCAL_PAUSE_SECONDS;
+  return sk_min(lag, 6 * HOUR / (device->trust.committee.faults + 1) - 120);
 }
 
 /* Returns when the task is due again. After an overdue head, that is at once, until f + 1 members have answered. */

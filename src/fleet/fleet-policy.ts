@@ -51,12 +51,19 @@ export async function quotaPeriodOf(ledger: MeshLedger, policy: FleetPolicy): Pr
   return times.certificatePeriodSeconds * (isX509Offered(policy, times) ? spanOf(policy, times) : 1);
 }
 
+/** Returns the largest quota up to a policy's own with which its devices get X.509 certificates; 0 if there is none. */
+export async function largestQuota(ledger: MeshLedger, policy: FleetPolicy): Promise<number> {
+  const times = await timesOf(ledger);
+  let quota = Math.min(policy.quota, MAXIMUM_SERIALS_PER_DEVICE);
+  while (quota > 0 && !isX509Offered({ ...policy, quota }, times)) quota--;
+  return quota;
+}
+
 /** Checks a policy before it is registered for good. @throws SwarmkeepError `x509-not-offered`, with the remedies */
 export async function expectX509BeforeRegistration(ledger: MeshLedger, policy: FleetPolicy): Promise<void> {
   const times = await timesOf(ledger);
   if (isX509Offered(policy, times)) return;
-  let quota = Math.min(policy.quota, MAXIMUM_SERIALS_PER_DEVICE);
-  while (quota > 0 && !isX509Offered({ ...policy, quota }, times)) quota--;
+  const quota = await largestQuota(ledger, policy);
   const remedies = [
     ...(isX509Offered(policy, { ...times, secondListFormat: true })
       ? ["have the founder run `swarmkeep mesh update-profile`"]

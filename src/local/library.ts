@@ -35,6 +35,11 @@ import { PASSPHRASE_FILE } from "./workspace.js";
 const LOCKED_MILLISECONDS = 120_000;
 /** Hardhat's usual folders. Ignition's copies outlast the next compilation, which may use another build profile. */
 const ARTIFACTS = ["artifacts", "ignition/deployments"];
+/**
+ * A mesh on a Hardhat node ends with that node, so it needs no outage budget. Its lists last an hour, which gives a
+ * person time to run the next script. The contracts require unbonding to last longer.
+ */
+const HARDHAT_TIMES = { headLifetimeSeconds: 3_600, unbondingSeconds: 7_200 } as const;
 
 export interface LocalMeshAddresses {
   /** Address of the contract TrustAnchor, from which `addressesOf` finds the others. */
@@ -56,7 +61,10 @@ export interface StartedMesh extends LocalMeshAddresses {
 export interface RunLocalMeshOptions {
   /** Data folder of the mesh. The next call continues the mesh, unless the node was restarted without its state. */
   readonly folder: string;
-  /** HTTP address of a running Hardhat node or anvil. Without it, the mesh runs its own chain. */
+  /**
+   * HTTP address of a running Hardhat node or anvil; revocation lists then last an hour. Without it, the mesh runs its
+   * own chain, and survives an outage of a day.
+   */
   readonly rpc?: string;
   /** Name by which commands select this mesh with `--context`; `local` by default. */
   readonly context?: string;
@@ -89,9 +97,9 @@ export interface FleetOptions {
   readonly scope?: string;
   /** Founds the fleet even if its group equals, contains or lies within that of another fleet. */
   readonly allowOverlap?: boolean;
-  /** Lifetime of the devices' certificates, at least 60 s; a day by default. */
+  /** Lifetime of the devices' certificates, at least 60 s; by default enough for the mesh's outage budget. */
   readonly lifetimeSeconds?: number;
-  /** Certificates for each device in each hour; 4 by default. */
+  /** Certificates for each device in each period; 4 by default. */
   readonly quota?: number;
 }
 
@@ -164,6 +172,7 @@ export async function runLocalMesh(options: RunLocalMeshOptions): Promise<void> 
         ...(spares !== undefined && { spares: String(spares) }),
         ...(epochSeconds !== undefined && { rotate: String(epochSeconds) }),
       },
+      times: rpc === undefined ? undefined : HARDHAT_TIMES,
       deployModule,
       report({ mesh, running, workspace }, name) {
         const meshFile = shellWord(workspace.folder.file("operator", "mesh.json"));

@@ -11,6 +11,9 @@ import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { KEY_TYPE } from "../base/statements/cose.js";
 import { type Deadline, deadlineOf } from "../base/statements/deadlines.js";
 import { shellWord } from "../base/statements/shell.js";
+import { durationText } from "../base/statements/time.js";
+import { lifetimeForBudget } from "../ca/core/outage-budget.js";
+import { largestQuota } from "../fleet/fleet-policy.js";
 import { provisioningContext } from "../registrar/batches.js";
 import { JOIN_METHOD_BITS } from "../ca/client/provisioning/provisioning.js";
 import { type AcmeCredential, makeAcmeCredential } from "../fleet/acme-credential.js";
@@ -34,8 +37,8 @@ const CREDENTIAL_FILE = "acme-credential.json";
 const DAY = 86_400;
 /** Number of devices in the server fleet. Each ACME credential uses the certificate quota of one device. */
 const SERVERS = 64;
-/** The daily quota is the highest that the revocation list supports for one device. */
-const TERMS = { maximumLifetime: DAY, quota: 8, graceSeconds: DAY, joinMethods: JOIN_METHOD_BITS["identity-key"] };
+/** The quota is the highest that the revocation list supports for certificates of a day, with periods of an hour. */
+const TERMS = { quota: 8, graceSeconds: DAY, joinMethods: JOIN_METHOD_BITS["identity-key"] };
 const CREDENTIAL_SECONDS = { lifetime: 365 * DAY, leastLeft: 30 * DAY } as const;
 /** Errors that must not abort the start, because fixing them requires a running mesh. */
 const GRANT_ERRORS: readonly string[] = ["no-grant", "grant-used-up", "grant-cancelled", "scope-overlap"];
@@ -95,7 +98,8 @@ export async function provideAcme(
       `${programWords()} ${line(...further)}`,
     ] as const;
     const value = { directory, root, p256Directory, p256Root, keyId, hmacKey, names, next };
-    return { detail: `certificates of a day for servers below ${names.join(", ")}`, value };
+    const lifetime = durationText(batch.facts.lifetimeSeconds);
+    return { detail: `certificates of ${lifetime} for servers below ${names.join(", ")}`, value };
   });
 }
 
@@ -116,7 +120,7 @@ export async function serversOf(
           base,
           deviceClass: 0,
           scope: ownScope(granted, SERVERS_BATCH),
-          lifetimeSeconds: TERMS.maximumLifetime,
+          lifetimeSeconds: lifetimeForBudget(await ledger.contracts.anchor.parameters()),
           accounts: await ledger.contracts.registry.candidates(),
           devicePassphrase: workspace.passphrase,
           sealer: registrar.sealer,
@@ -133,7 +137,9 @@ export async function serversOf(
   const { scope } = batch.facts;
   if (!(await isBelowWholeGrant(ledger, registrar.address, scope)))
     await expectSeparateFleet(ledger, [scope], batch.facts);
-  const policy = { ...TERMS, scopes: [scope] };
+  const wanted = { ...TERMS, maximumLifetime: batch.facts.lifetimeSeconds, scopes: [scope] };
+  // A mesh with periods of an hour that has moved to a budget has room for fewer serials.
+  const policy = { ...wanted, quota: await largestQuota(ledger, wanted) };
   return (
     await withSender(ledger.endpoint, registrar.wallet, (sender) => registerFleet(ledger, sender, batch, { policy }))
   ).batch;

@@ -33,6 +33,10 @@ import { expectAllHere, reportSpread } from "./spread-mesh.js";
 import { reportReady } from "./up-report.js";
 import { type Workspace, openWorkspace, seatsOf } from "./workspace.js";
 import { ROOT_LIFETIME, rootLifetimeOf } from "../commands/mesh/root.js";
+import { type OutageOption, budgetOf, outageOption } from "../commands/mesh/outage-option.js";
+import { presetWithBudget } from "../ca/core/outage-budget.js";
+import { LOCAL_PARAMETERS, type MeshParameters, parametersAt } from "../committee/client/parameters.js";
+import { survivingOutage } from "../base/statements/mesh-times.js";
 import {
   DEVICE_NAME_OPTIONS,
   type DeviceNameOptions,
@@ -51,17 +55,10 @@ const HIGHEST_PORT = 65_000;
 /** Seconds between two rotations. */
 const EPOCH = { minimum: 60, maximum: 365 * 86_400 } as const;
 
-/**
- * A revocation head, and so a presentation based on it, lasts an hour, which gives a person time to try the next
- * command. This does not delay revocations, since the committee signs a new head at once. The contracts require
- * unbonding to last longer than a head.
- */
-export const UP_LIFETIMES = { headLifetimeSeconds: 3_600, unbondingSeconds: 7_200 } as const;
-
 const CHAIN_PROGRAMS = ["anvil", "geth"] as const;
 type ChainProgram = (typeof CHAIN_PROGRAMS)[number];
 
-interface UpOptions extends DeviceNameOptions {
+interface UpOptions extends DeviceNameOptions, OutageOption {
   readonly validators?: string;
   readonly spares?: string;
   readonly port?: string;
@@ -94,6 +91,8 @@ interface GivenSettings {
 interface ScriptSteps {
   /** Options that apply only to a new mesh. A mesh that was created with others continues. */
   readonly ifNew?: Pick<UpOptions, "spares" | "rotate">;
+  /** Times of a new mesh, in place of those that survive an outage. */
+  readonly times?: Partial<MeshParameters> | undefined;
   readonly deployModule?: DeployModule | undefined;
   readonly report?: (local: LocalMesh, contextName: string | undefined) => void;
 }
@@ -143,6 +142,7 @@ export function register(group: Command): void {
     )
     .option("--rotate <time>", "time between two resharings of the group keys, such as 1d (default: never)")
     .option("--root-lifetime <time>", `for a new mesh: ${ROOT_LIFETIME}`)
+    .addOption(outageOption("24h; a mesh that exists keeps its own"))
     .option("--accept-lost-blocks", "continue on a chain that has lost final blocks, and repeat the lost revocations")
     .option("--fresh", "create a new mesh; earlier data is moved aside, not deleted")
     .action(action<UpOptions>((context, options) => up(context, options)));
@@ -152,6 +152,8 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
   const given = givenSettings(options);
   const ifNew = givenSettings({ ...script.ifNew, ...options });
   const rootLifetime = rootLifetimeOf(options.rootLifetime, "--root-lifetime");
+  const outage = budgetOf(options);
+  const times = script.times ?? presetWithBudget(LOCAL_PARAMETERS, outage);
   const domains = [...(options.domain ?? []).map(checkedNameSpace), ...(options.acme ? [LOCALHOST] : [])];
   const deviceNames = deviceNameSpaces(options);
   const hasNames = domains.length + deviceNames.length > 0;
@@ -201,7 +203,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       const { artifacts } = options;
       const explore = () => startExplorerProcess(workspace, running, progress, { registrarData, artifacts });
       const local = await bringUp(workspace, running, progress, {
-        parameters: { ...UP_LIFETIMES, epochSeconds: workspace.epochSeconds ?? 0 },
+        parameters: { ...times, epochSeconds: workspace.epochSeconds ?? 0 },
         rootLifetime,
         deployModule: script.deployModule,
         acceptsLostBlocks: options.acceptLostBlocks === true,
@@ -212,6 +214,8 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
         afterStart: () =>
           together(hasRegistrar ? explore() : undefined, startCustodian(workspace, running, customer, progress)),
       });
+      if (outage !== undefined && !(await hasOutage(local, outage)))
+        progress.say("  The mesh keeps its outage budget: `swarmkeep mesh migrate --survive-outage` changes that.");
       const repeatShards = () => repeatShardChanges(local, (text) => progress.say(`  ${text}`));
       if (local.elsewhere.length > 0) {
         await repeatShards();
@@ -256,6 +260,11 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       void keepChannelKeys(local, progress);
     },
   });
+}
+
+async function hasOutage({ ledger }: LocalMesh, outageSeconds: number): Promise<boolean> {
+  const kept = await parametersAt(ledger.contracts.anchor);
+  return survivingOutage(kept, outageSeconds).headLifetimeSeconds === kept.headLifetimeSeconds;
 }
 
 /**

@@ -15,6 +15,7 @@ import { readFormerAuthorities } from "../fleet/former-ca/authorities.js";
 import { compromisedKeys, expectSoundLots, rememberCompromised } from "../fleet/former-ca/compromised-keys.js";
 import { earlierDevices, watchMovingIn } from "../fleet/former-ca/earlier-devices.js";
 import type { FormerCa } from "../fleet/former-ca/listed-certificates.js";
+import { defaultLifetime } from "../fleet/default-lifetime.js";
 import { grantedScopes } from "../fleet/grants.js";
 import { type ListOptions, RowLocations } from "../fleet/inventory/device-list.js";
 import { importRows } from "../fleet/inventory/given-rows.js";
@@ -48,13 +49,13 @@ export interface BatchPlan {
       | "lastingNames"
       | "deviceClass"
       | "scope"
-      | "lifetimeSeconds"
       | "replaces"
       | "mark"
       | "fleetName"
       | "profile"
       | "deliveries"
-    >;
+    > &
+    Pick<ProvisionRequest, "lifetimeSeconds">;
   /** How `inventory` was read. */
   readonly list: NewList | undefined;
   readonly warnings: readonly string[];
@@ -69,10 +70,10 @@ export interface BatchPlan {
  * @throws SwarmkeepError for every error in the request
  */
 export async function planBatch(request: PlanRequest, folder?: string, selection?: RowSelection): Promise<BatchPlan> {
-  const { batch: name, firstBoot, lastingNames } = request;
+  const { batch: name, firstBoot, lastingNames, lifetimeSeconds } = request;
   const terms = {
     deviceClass: expectWhole(request.deviceClass ?? 0, "deviceClass", 0xff),
-    lifetimeSeconds: expectLifetime(request.lifetimeSeconds ?? 86_400, "lifetimeSeconds"),
+    ...(lifetimeSeconds !== undefined && { lifetimeSeconds: expectLifetime(lifetimeSeconds, "lifetimeSeconds") }),
     scope: checkedScope(request.scope),
     ...(firstBoot !== undefined && { firstBoot: expectChoice(firstBoot, "firstBoot", FIRST_BOOT_CLIENTS) }),
   };
@@ -121,6 +122,7 @@ export function provisionPlanned(
       const options: BatchOptions = {
         ...(await provisioningContext(ledger)),
         ...order,
+        lifetimeSeconds: order.lifetimeSeconds ?? (await defaultLifetime(ledger, registrar.address, order.scope)),
         base: await nextBase(ledger),
         accounts: await ledger.contracts.registry.candidates(),
         devicePassphrase,

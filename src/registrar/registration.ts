@@ -30,7 +30,7 @@ import { expectLifetime, expectWhole } from "./requests.js";
 import type { RegistrarSession } from "./session.js";
 import { settingWarnings, settingsContext } from "./settings.js";
 import { DEFAULT_QUOTA, shortfallOf } from "../ca/core/outage-budget.js";
-import { outageBudgetSeconds } from "../base/statements/mesh-times.js";
+import { survivedSeconds } from "../base/statements/mesh-times.js";
 
 const DAY = 86_400;
 /** The largest batch whose factory keys are sent automatically. Larger batches take minutes, and much validator memory. */
@@ -101,8 +101,8 @@ export async function foundFleet(step: RegistrationStep, terms: FleetTerms): Pro
 }
 
 async function outageWarnings({ connection, name, batch }: RegistrationStep): Promise<string[]> {
-  const budget = outageBudgetSeconds(await connection.ledger.contracts.anchor.parameters());
-  const shortfall = shortfallOf(batch.facts.lifetimeSeconds, budget);
+  const outage = survivedSeconds(await connection.ledger.contracts.anchor.parameters());
+  const shortfall = shortfallOf(batch.facts.lifetimeSeconds, outage);
   return shortfall === undefined ? [] : [`certificates of ${name} ${shortfall}`];
 }
 

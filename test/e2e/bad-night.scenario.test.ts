@@ -17,6 +17,7 @@ import { splitList } from "../../src/ca/core/x509/list-changes.js";
 import type { Health } from "../../src/explorer/views/overview/view.js";
 import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
 import { newestCeremony } from "../../src/ledger/newest-ceremony.js";
+import { CHAIN_PARAMETERS } from "../../src/committee/client/chains.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { withShiftedClock } from "../shifted-clock.js";
 import { run, withTool } from "../tools.js";
@@ -32,8 +33,9 @@ import { PASSPHRASE, eventually } from "./waiting.js";
 
 const HOUR = 3_600;
 const BUDGET = 24 * HOUR;
-/** Age of the mesh at the outage. Certificates of 74 hours are not due for renewal before it, and all are after it. */
+/** Age of the mesh at the outage. Certificates of 92 hours are not due for renewal before it, and all are after it. */
 const AGE = 41 * HOUR;
+const PARAMETERS = { committeeSize: 4, finalityBlocks: 1, epochSeconds: AGE + BUDGET / 2 };
 const NGINX = readFileSync(new URL("../../examples/nginx.conf", import.meta.url), "utf8");
 const EXPLORER_UNIT = readFileSync(new URL("../../deploy/systemd/swarmkeep-explorer.service", import.meta.url), "utf8");
 
@@ -147,8 +149,8 @@ function scenario(): void {
   async function found(options: Partial<MeshOptions> = {}, ...gatewayOptions: string[]): Promise<void> {
     mesh = await ScenarioMesh.found({
       validators: 4,
-      init: ["--chain=consortium", "--survive-outage=24h"],
-      parameters: { committeeSize: 4, finalityBlocks: 1, epochSeconds: AGE + BUDGET / 2 },
+      init: ["--chain=consortium"],
+      parameters: PARAMETERS,
       grantSeconds: 365 * 24 * HOUR,
       skipsWaits: true,
       ...options,
@@ -223,7 +225,9 @@ function scenario(): void {
     const ports = await freePorts(5);
     const mirror = await mirrors.mirror(ports);
     const settings = (number: number) => ({ crlListen: `127.0.0.1:${ports[number - 1]}` });
-    await found({ validators: 5, init: ["--chain=consortium"], settings }, `--mirror=${mirror}`);
+    const { headLifetimeSeconds, unbondingSeconds } = CHAIN_PARAMETERS.consortium;
+    const parameters = { ...PARAMETERS, headLifetimeSeconds, unbondingSeconds };
+    await found({ validators: 5, parameters, settings }, `--mirror=${mirror}`);
     const servers = [mirror, ...ports.map((port) => `http://127.0.0.1:${port}`)];
     /** Returns the lifetimes of the lists that have reached everybody. */
     async function revokeEverywhere(): Promise<number[]> {
@@ -251,26 +255,20 @@ function scenario(): void {
 
     await skipToProbationHead(mesh);
     const [proposal, founder] = [file("successor.json"), `--data=${file("operator")}`];
-    const moving = command([
-      "mesh",
-      "migrate",
-      "--survive-outage=24h",
-      "--confirmations=1",
-      `--out=${proposal}`,
-      founder,
-    ]);
+    const moving = command(["mesh", "migrate", "--confirmations=1", `--out=${proposal}`, founder]);
     await eventually("the proposal is written", async () => existsSync(proposal) || undefined);
     const [approver, ...others] = mesh.validators;
     const approval = ["validator", "approve", `--data=${approver?.place.folder}`, `--statement=${proposal}`, "--yes"];
     expect(await succeed([...approval, `--mesh=${mesh.meshFile}`]))
       .to.include("each other for 1d")
-      .and.to.include("revoked device for up to 25h");
+      .and.to.include("revoked device for up to 31h")
+      .and.to.include("pass for 30h longer than now");
     await storeApprovals(others, proposal);
     const { code, stdout, stderr } = await moving.ended;
     expect(code, stderr).to.equal(0);
     expect(stdout + stderr).to.include("can expire 8h into an outage");
     await mesh.validator(1).restart();
-    expect(await revokeEverywhere()).to.deep.equal([BUDGET + 1_801]);
+    expect(await revokeEverywhere()).to.deep.equal([1.25 * BUDGET + 1_801]);
     // The fleet is from before the move, so its certificates cover only 8 hours.
     await stopFor(7 * HOUR);
     await expectOnlyRevokedRefused();
@@ -294,7 +292,7 @@ function scenario(): void {
     const health = await untilHealth("shows the outage", ({ words }) => words.includes("The committee cannot sign"));
     await mesh.validator(3).signal("SIGCONT");
     expect(health.words).to.include("operator 2").and.to.include("operator 3");
-    expect(health.timeLeft?.ends).to.be.above(seconds(systemClock) + 0.8 * BUDGET);
+    expect(health.timeLeft?.ends).to.be.above(seconds(systemClock) + BUDGET);
   }).timeout(900_000);
 }
 

@@ -170,7 +170,7 @@ describe("a founding by invitation", function () {
     expect(await complaints(founder)).to.deep.equal([]);
 
     expect((await registrar.run("mesh status --mesh " + registrar.file("mesh.json"))).timeLeft.seconds).to.be.above(
-      0.8 * 86_400,
+      86_400,
     );
     const limits = { maximumBytes: 1 << 20, milliseconds: 10_000 };
     expect((await httpRequest(`http://127.0.0.1:${north.ports[5]}/metrics`, limits)).body.toString()).to.contain(

@@ -105,12 +105,15 @@ describe("a mesh stored by a release", function () {
     expect(existsSync(proposal)).to.equal(true);
     for (const name of mesh.validators) {
       const words = ["validator", "approve", "--statement", proposal, "--mesh", meshFile, "--yes"];
-      expect(await mesh.succeed(`validators/${name}`, ...words)).to.contain(`of release 1 -> ${NEWEST_RELEASE}`);
+      expect(await mesh.succeed(`validators/${name}`, ...words))
+        .to.contain(`of release 1 -> ${NEWEST_RELEASE}`)
+        .and.to.contain("longer than now");
     }
     const { code, stdout, stderr } = await mesh.command("operator", ...migrate, "--wait", "20m").ended;
     expect(code, stderr).to.equal(0);
     const moved = JSON.parse(stdout) as Record<string, unknown>;
-    expect(moved).to.deep.include({ changed: {}, fleets: "2", grants: "1", unregistered: [] });
+    expect(moved).to.deep.include({ fleets: "2", grants: "1", unregistered: [] });
+    expect(moved["changed"]).to.have.keys("headLifetimeSeconds", "unbondingSeconds");
     // The validators follow automatically: a head is signed for the revocation list at the next contracts.
     await eventually("the committee goes on at the next contracts", async () => {
       const status = JSON.parse(await mesh.succeed("operator", "mesh", "status", "--json")) as Record<string, unknown>;

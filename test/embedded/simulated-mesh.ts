@@ -19,8 +19,6 @@ import { linkToSign } from "../../src/ca/core/x509/x509-link.js";
 import type { Driver } from "./driver.js";
 
 const [SEND, WORK] = [0, 1];
-/** That of `mesh create`: a day's outage budget, and a freshness limit of 30 minutes. */
-const HEAD_LIFETIME = 88_201;
 
 export interface Request {
   /** 0 for an address of the token that is not a member's. */
@@ -62,6 +60,8 @@ export class SimulatedMesh {
   issuer = "ed25519";
   /** Certificates end at this time, unless it is less than five minutes away. */
   grantEnds = 0;
+  /** By default an outage budget of a day, and a freshness limit of 30 minutes. */
+  headLifetime = 88_201;
   /** Can replace any response. */
   relay: (request: Request, honest: () => Response) => Response = (_, honest) => honest();
   readonly requests: (Request & { readonly result: string })[] = [];
@@ -88,13 +88,13 @@ export class SimulatedMesh {
   }
 
   list(base?: number): Uint8Array {
-    const dates = { number: this.now, base, thisUpdate: this.now, nextUpdate: this.now + HEAD_LIFETIME };
+    const dates = { number: this.now, base, thisUpdate: this.now, nextUpdate: this.now + this.headLifetime };
     const entries = this.isListed ? [{ serial: new Uint8Array(16).fill(1), revoked: NOW, reason: undefined }] : [];
     return this.#signed(crlToSign({ ...dates, entries }, this.#issuer()));
   }
 
   proof(): Uint8Array {
-    const dates = { issued: this.now, expires: this.now + HEAD_LIFETIME };
+    const dates = { issued: this.now, expires: this.now + this.headLifetime };
     return proof({ signer: this.keys.ed25519, ...dates, revoked: this.isListed ? [DEVICE.index] : [] });
   }
 

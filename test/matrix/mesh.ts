@@ -104,7 +104,7 @@ export class Mesh {
     await finalisePromptly(node);
     this.chain = new Endpoint({ url: node.url, chainId: LOCAL_CHAIN_ID });
     this.names = await startNameServer();
-    await this.as("founder", `mesh init --local --seats ${SEATS} --fast-keystore`);
+    await this.as("founder", `mesh init --local --survive-outage 1m --seats ${SEATS} --fast-keystore`);
     await this.writeParameters("mesh-parameters.json", PARAMETERS);
     await this.as("registrar", `fleet init --fast-keystore ${GRANT}`);
     const { pin } = await this.as<{ pin: string }>("customer", "keys init --fast-keystore");

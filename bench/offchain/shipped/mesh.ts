@@ -1,8 +1,5 @@
 /** A local mesh of four with the settings of docs/begin/production.md, whose validators run as their unit does. */
-import { readFileSync } from "node:fs";
-
 import { httpRequest } from "../../../src/base/net/http-request.js";
-import { parseDuration } from "../../../src/base/runtime/option-values.js";
 import { presetWithBudget } from "../../../src/ca/core/outage-budget.js";
 import { CHAIN_PARAMETERS } from "../../../src/committee/client/chains.js";
 import { fundFromNode } from "../../../src/committee/client/dev-account.js";
@@ -21,15 +18,12 @@ export const DAY = 86_400;
 export const MILLION = 1_000_000;
 /** Longest wait for a step that grows with the fleet. */
 export const LONGEST_SECONDS = 1_800;
-const GUIDE = "docs/begin/production.md";
 
 export const nowSeconds = (): number => Math.floor(Date.now() / 1000);
 
 /** Returns the parameters of the guide's `mesh create`, with the finality of the local chain. */
 export function guideParameters(): MeshParameters {
-  const budget = /mesh create .*--survive-outage (\w+)/.exec(readFileSync(GUIDE, "utf8"))?.[1];
-  if (budget === undefined) throw new RangeError(`the \`mesh create\` of ${GUIDE} has no --survive-outage`);
-  const parameters = presetWithBudget(CHAIN_PARAMETERS.consortium, parseDuration(budget, GUIDE));
+  const parameters = presetWithBudget(CHAIN_PARAMETERS.consortium);
   return { ...parameters, finalityBlocks: LOCAL_PARAMETERS.finalityBlocks };
 }
 

@@ -4,6 +4,7 @@ import type { MeshFile } from "../../../src/base/runtime/mesh-file.js";
 import { PROVISIONING_FORMAT } from "../../../src/ca/client/provisioning/provisioning.js";
 import type { GatewayFacts } from "../../../src/coap/folder.js";
 import type { NamedContext } from "../../../src/terminal/contexts.js";
+import { presetWithBudget } from "../../../src/ca/core/outage-budget.js";
 import { CHAIN_PARAMETERS } from "../../../src/committee/client/chains.js";
 import type { GenesisMember, GenesisRegistrar } from "../../../src/operator/mesh/genesis.js";
 import type { MeshParameters } from "../../../src/committee/client/parameters.js";
@@ -145,7 +146,7 @@ const PARAMETERS = {
 
 function parameterRow([name, meaning]: [string, string]): [string, Row] {
   const [usual, local] = [CHAIN_PARAMETERS.ethereum, CHAIN_PARAMETERS.local].map(
-    (all) => all[name as keyof MeshParameters],
+    (preset) => presetWithBudget(preset)[name as keyof MeshParameters],
   );
   return [name, ["number", usual === local ? `${usual}` : `${usual} (${local})`, meaning]];
 }

@@ -157,7 +157,7 @@ async function batchesOfSnapshot(
   return [...known, ...later].toReversed();
 }
 
-const ATTESTATION_STATE: StateOptions = { contracts: ["attestations"], parts: [AttestationLogState] };
+export const ATTESTATION_STATE: StateOptions = { contracts: ["attestations"], parts: [AttestationLogState] };
 
 /**
  * Returns a fleet's appraisal policy in the newest final block.

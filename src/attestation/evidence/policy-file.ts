@@ -20,6 +20,7 @@ import { durationText } from "../../base/statements/time.js";
 
 const FIELDS = ["maximumAge", "evidence"];
 const KIND_FIELDS = ["measurements", "minimumVersions", "acceptStatus", "acceptDebug"];
+/** Part of the digest of each file that omits the field, so it can never change. `attest policy init` writes its own. */
 const DEFAULT_AGE = "24h";
 
 function measurementsAt(kind: EvidenceKind, value: unknown, place: string, refuse: Refuse): KindPolicy["measurements"] {

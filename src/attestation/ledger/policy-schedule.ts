@@ -27,7 +27,7 @@ export function allowanceFor(maximumAge: number): number {
 
 const ages = new WeakMap<ChangedPolicy, number>();
 
-function maximumAgeOf(change: ChangedPolicy): number {
+export function maximumAgeOf(change: ChangedPolicy): number {
   let age = ages.get(change);
   if (age === undefined) ages.set(change, (age = decodedAge(change)));
   return age;

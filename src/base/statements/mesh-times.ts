@@ -186,6 +186,27 @@ export function clientLagSeconds(list: Parameters<typeof freshnessOfList>[0]): n
   return lag < CLIENT_LAG.leastSeconds ? 0 : lag;
 }
 
+/** Returns whether a list is of a mesh on one machine, whose clients are so few that all of them wait for changes. */
+export function isLocalList(list: Parameters<typeof freshnessOfList>[0]): boolean {
+  return freshnessOfList(list) <= LEAST_FRESHNESS_SECONDS;
+}
+
+/** Returns the outage that every device survives: the budget, less the part that a client may have used up. */
+export function survivedSeconds(times: ListTimes): number {
+  const lag = clientLagSeconds({ issued: 0, expires: Number(times.headLifetimeSeconds) });
+  return Math.max(0, outageBudgetSeconds(times) - lag);
+}
+
+/** Returns the parameters with the smallest budget under which every device survives this outage. */
+export function survivingOutage<T extends MeshTimes>(times: T, outageSeconds: number): T {
+  for (let budget = outageSeconds; ;) {
+    const next = withOutageBudget(times, budget);
+    const missing = outageSeconds - survivedSeconds(next);
+    if (missing <= 0) return next;
+    budget += missing;
+  }
+}
+
 /** Returns the parameters with this outage budget, or up to 9 s more. Unbonding grows as much as the lists' lifetime. */
 export function withOutageBudget<T extends MeshTimes>(times: T, budgetSeconds: number): T {
   const needed = neededLifetime(times);

@@ -13,7 +13,7 @@ export const EXAMPLES: readonly string[] = [
   "mesh create --site north.example south.example east.example west.example --devices 10000",
   "mesh invite --site harbour.example",
   "mesh invite --registrar",
-  'mesh init --name "Plant root CA" --chain sepolia --seats 4 --survive-outage 24h',
+  'mesh init --name "Plant root CA" --chain sepolia --seats 4',
   "mesh found --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member *.json --fund 2ETH",
   "mesh deploy --rpc http://127.0.0.1:8545 --own-node --chain-id 31337 --member a.json b.json c.json d.json",
   "mesh next",
@@ -247,7 +247,7 @@ export const EXAMPLES: readonly string[] = [
 
   "message sign reading.json --audience telemetry --out reading.cose",
   'message verify reading.cose --audience telemetry --scope grp:plant --bundle bundle.cbor --root "$ROOT"',
-  'message verify reading.cose --audience telemetry --scope grp:plant --bundle bundle.cbor --root "$ROOT" --received-at "$TIME"',
+  'message verify reading.cose --audience telemetry --scope grp:plant --bundle bundle.cbor --root "$ROOT" --offline --received-at "$TIME"',
   'drl show --root "$ROOT" --validator north.example.com:7400',
   "drl proof --device 7 --out proof.bin",
 

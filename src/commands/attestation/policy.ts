@@ -25,6 +25,9 @@ import { kindName, verdictInWords } from "../../attestation/evidence/words.js";
 import { readCertificates } from "./evidence-options.js";
 import { type Consent, type Machine, expectConsent, findingsOn, readMachine } from "./machine-files.js";
 
+/** No shorter than the default of certificates on any chain, since they end with their records. */
+const LIFETIME = "4d";
+
 function withMachineOptions(command: Command): Command {
   return command
     .requiredOption(
@@ -42,7 +45,7 @@ export function registerPolicyFiles(policy: Command): void {
   withMachineOptions(policy.command("init"))
     .description("make a policy from a machine that is known to be good")
     .option("--rules", "describe the boot by rules over the event log, instead of by final values of registers")
-    .option("--lifetime <time>", "how long a record is valid", "24h")
+    .option("--lifetime <time>", "how long a record is valid; devices survive an outage of a third of it", LIFETIME)
     .option(
       "--endorsement-authority <file>",
       "certificate of an authority: accept each TPM that it certifies, instead of only this machine's",

@@ -25,7 +25,7 @@ export function withFileOptions(command: Command): Command {
   return command
     .option(
       "--interval <time>",
-      "interval between checks for revocations; by default it waits for changes or checks every 30s, every few hours with the profile client, and every 4h with --no-crl",
+      "interval between checks for revocations; by default it waits for changes or checks every 30s, every few hours with the profile client except in a mesh of `up`, and every 4h with --no-crl",
     )
     .option(
       "--wait-for-list",

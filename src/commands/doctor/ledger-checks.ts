@@ -39,7 +39,7 @@ import { checkFleetScopes } from "./fleet-scopes.js";
 import { checkFleetProfiles } from "./fleet-profiles.js";
 import { checkTightenedFleets } from "./tightened-fleets.js";
 import { checkUpgrades } from "./upgrade-checks.js";
-import { checkLifetimes } from "./short-lifetimes.js";
+import { checkLifetimes, checkOutageBudget } from "./short-lifetimes.js";
 import { memberNamed } from "../../committee/core/operator-name.js";
 
 /** A node is considered behind if its newest block is older than this (ten Ethereum slots). */
@@ -92,6 +92,7 @@ export async function checkLedger(
       // Only the founder can act on these warnings, which would fail `--strict` for all other roles.
       if (folders.some(({ role }) => role === "operator")) {
         ofMesh.push(...(await attempt("upgrade", () => checkUpgrades(ledger))));
+        ofMesh.push(...(await attempt("upgrade", () => checkOutageBudget(ledger))));
         ofMesh.push(...(await attempt("registration", () => checkCandidates(ledger, status))));
       }
       for (const folder of folders) byFolder.set(folder, await checkMember(folder, ledger, status));

@@ -75,7 +75,7 @@ export function registerAdd(group: Command): void {
     .addOption(allowOverlapOption())
     .option(
       "--lifetime <time>",
-      "lifetime of the new devices' certificates; by default the fleet's, at first 24h, or as the mesh's outage budget needs",
+      "lifetime of the new devices' certificates; by default the fleet's, at first enough for the mesh's outage budget",
     )
     .addOption(classOption())
     .addOption(lastingNameOption())

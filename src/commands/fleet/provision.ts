@@ -66,7 +66,10 @@ export function registerProvision(group: Command): void {
     .option("--key-type <type>", "type of the generated keys: ed25519 or p256", "ed25519")
     .addOption(classOption().default("0"))
     .requiredOption("--scope <scope>", "scope of the devices' certificates")
-    .option("--lifetime <time>", "lifetime of the devices' certificates", "24h")
+    .option(
+      "--lifetime <time>",
+      "lifetime of the devices' certificates; by default enough for the mesh's outage budget, such as 92h",
+    )
     .addOption(lastingNameOption())
     .option("--device-passphrase-file <file>", "passphrase that seals the deliveries");
   withListOptions(command, NEW_BATCH_ROLES).action(action(provision));
@@ -84,7 +87,7 @@ interface ProvisionOptions extends ListFlags {
   readonly keyType: string;
   readonly class: string;
   readonly scope: string;
-  readonly lifetime: string;
+  readonly lifetime?: string;
   readonly lastingName?: readonly string[];
   readonly devicePassphraseFile?: string;
 }
@@ -154,7 +157,7 @@ async function provision(context: CommandContext, options: ProvisionOptions, nam
 }
 
 async function requestOf(options: ProvisionOptions, batch: string): Promise<ProvisionRequest> {
-  const { scope, join, firstBoot, inventory, publicKeys = [], csr = [] } = options;
+  const { scope, lifetime, join, firstBoot, inventory, publicKeys = [], csr = [] } = options;
   const { columns, ...reading } = listOptionsOf(options, NEW_BATCH_ROLES);
   const terms = {
     batch,
@@ -162,7 +165,7 @@ async function requestOf(options: ProvisionOptions, batch: string): Promise<Prov
     join,
     firstBoot,
     deviceClass: parseCount(options.class, "--class", 0xff),
-    lifetimeSeconds: parseDuration(options.lifetime, "--lifetime", LIFETIMES),
+    lifetimeSeconds: lifetime === undefined ? undefined : parseDuration(lifetime, "--lifetime", LIFETIMES),
     lastingNames: options.lastingName,
     keyType: keyTypeOf(options.keyType),
     ...reading,

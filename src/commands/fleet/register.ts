@@ -4,6 +4,7 @@ import { type Command, Option } from "commander";
 import { openBatchFolder } from "../../fleet/batch-folder.js";
 import { endWithholding, keyedPositions, release, withhold } from "../../fleet/channel-keys/keyed-batch.js";
 import { policyOf, quotaPeriodOf } from "../../fleet/fleet-policy.js";
+import { lifetimeForBudget } from "../../ca/core/outage-budget.js";
 import { placeOf } from "../../fleet/registrar.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { GRANT_COUNTING } from "../../ledger/release.js";
@@ -153,10 +154,10 @@ function registerAndPrint(context: CommandContext, request: RegisterRequest): Pr
   });
 }
 
-/** Returns output lines that explain the consequences if the fleet's certificates can last longer than a day. */
+/** Returns output lines that explain the consequences if the fleet's certificates can last longer than by default. */
 async function longLifetimeLines(ledger: MeshLedger, fleetId: number): Promise<string[]> {
   const policy = await policyOf(ledger, fleetId);
-  if (policy.maximumLifetime <= DAY) return [];
+  if (policy.maximumLifetime <= lifetimeForBudget(await ledger.contracts.anchor.parameters())) return [];
   const days = Number(((await quotaPeriodOf(ledger, policy)) / DAY).toPrecision(2));
   return [
     `quota        ${policy.quota} certificates of the longest lifetime for each device in ${days} days`,

@@ -44,7 +44,7 @@ import {
 } from "./options.js";
 import { expectSpareFolder, spareOf } from "./spare-step.js";
 
-interface CreateOptions extends HostOptions, NodeOptions, KeystoreOptions, Required<OutageOption> {
+interface CreateOptions extends HostOptions, NodeOptions, KeystoreOptions, OutageOption {
   readonly site: readonly string[];
   readonly devices: string;
   readonly scope: string;
@@ -66,7 +66,7 @@ export function registerCreate(group: Command, mesh: (group: Command) => void): 
     )
     .option("--devices <number>", "number of devices in the registrar's grant", "10000")
     .option("--scope <scope>", "scope of that grant", "grp:devices")
-    .addOption(outageOption().default("24h"))
+    .addOption(outageOption())
     .option("--name <text>", "common name of the root CA", "Swarmkeep root CA")
     .option(
       "--confirm <fingerprint...>",
@@ -93,7 +93,7 @@ export function parametersFor(sites: readonly Site[], options: OutageOption): Me
   }
   // Only 3f + 1 seats tolerate a further fault, so the remaining sites are more useful as reserves.
   const committeeSize = sites.length - ((sites.length - 1) % 3);
-  return presetWithBudget({ ...CHAIN_PARAMETERS.consortium, committeeSize }, budgetOf(options) as number);
+  return presetWithBudget({ ...CHAIN_PARAMETERS.consortium, committeeSize }, budgetOf(options));
 }
 
 async function create(context: CommandContext, options: CreateOptions, mesh: (group: Command) => void): Promise<void> {

@@ -40,7 +40,7 @@ export interface Founding extends KeystoreOptions {
   readonly data: string;
   /** The common name of the root CA. */
   readonly name: string;
-  readonly surviveOutage: string;
+  readonly surviveOutage?: string;
   readonly parameters: MeshParameters;
   readonly spareOut: string;
   readonly node: NodeFolder;
@@ -66,7 +66,8 @@ const costOf = ({ fastKeystore }: Founding): string[] => (fastKeystore === true 
 export async function createRoot(context: CommandContext, founding: Founding): Promise<void> {
   const { data, name, surviveOutage, parameters } = founding;
   if (existsSync(join(data, "account.json"))) return;
-  const settings = [`--name=${name}`, `--survive-outage=${surviveOutage}`, `--seats=${parameters.committeeSize}`];
+  const settings = [`--name=${name}`, `--seats=${parameters.committeeSize}`];
+  if (surviveOutage !== undefined) settings.push(`--survive-outage=${surviveOutage}`);
   await perform(context, founding.mesh, ["init", "--chain=consortium", ...settings, ...costOf(founding)]);
 }
 

@@ -127,8 +127,7 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
   const chain = chainNamed(options);
   const { seats = String(CHAIN_PARAMETERS[chain].committeeSize) } = options;
   const committeeSize = parseCount(seats, "--seats", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
-  const [preset, budget] = [{ ...CHAIN_PARAMETERS[chain], committeeSize }, budgetOf(options)];
-  const chosen = budget === undefined ? preset : presetWithBudget(preset, budget);
+  const chosen = presetWithBudget({ ...CHAIN_PARAMETERS[chain], committeeSize }, budgetOf(options));
   const externalRoot = await readExternalRoot(options.externalRoot);
   const passphrase = await context.passphrase();
   const operator = await createOperatorFolder(context.dataFolder(ROLE), passphrase, {

@@ -30,9 +30,9 @@ export function registerMigrate(group: Command): void {
     )
     .option(
       "--parameters <file>",
-      "new parameters of the mesh, instead of --survive-outage; by default the current ones",
+      "new parameters of the mesh, instead of --survive-outage; by default only the outage budget changes",
     )
-    .addOption(outageOption())
+    .addOption(outageOption("the longest that fits, up to 24h"))
     .option("--abandon", "give up the move: have the committee withdraw the naming of its successor")
     .option("--out <file>", "file for the proposal that validators' operators approve", "successor.json")
     .option("--wait <time>", "how long to wait for other parties before the command exits; it can be repeated", "1h")

@@ -8,10 +8,11 @@ export interface OutageOption {
   readonly surviveOutage?: string;
 }
 
-export function outageOption(): Option {
+/** @param usual describes the default */
+export function outageOption(usual = "24h"): Option {
   return new Option(
     "--survive-outage <time>",
-    "how long devices authenticate each other without validators and chain, such as 24h; a verifier that is cut off accepts a revoked device for as long",
+    `how long all devices authenticate each other without validators and chain; a verifier that is cut off accepts a revoked device for up to a quarter longer (default: ${usual})`,
   );
 }
 

@@ -1,6 +1,6 @@
 /** The schedule of a TLS client that fetches the revocation list with its regular checks (docs/protocol/agent.md). */
 import { parsePem } from "../../base/encoding/pem.js";
-import { clientLagSeconds, isListOverdue } from "../../base/statements/mesh-times.js";
+import { clientLagSeconds, isListOverdue, isLocalList } from "../../base/statements/mesh-times.js";
 import { quorumOf } from "../../base/statements/quorum.js";
 import { splitList } from "../../ca/core/x509/list-changes.js";
 import { profilePartsOf } from "../../ca/core/x509/profile-parts.js";
@@ -21,7 +21,8 @@ export function lagOf({ chain, crl }: Pick<PartialTlsMaterial, "chain" | "crl">)
   // With any further usage, the device may accept connections.
   if (profilePartsOf(own).extendedKeyUsages.join() !== "clientAuth") return 0;
   const [list] = parsePem(crl);
-  return list === undefined ? 0 : clientLagSeconds(splitList(list.der));
+  const dates = list && splitList(list.der);
+  return dates === undefined || isLocalList(dates) ? 0 : clientLagSeconds(dates);
 }
 
 /** Returns whether even the newest list of the swarm is overdue. That of a former P-256 issuer may stay so for good. */

@@ -116,7 +116,7 @@ export interface TlsFolderOptions extends IssuerOptions {
   /**
    * Whether to wait for changes of the lists (`Agent.watchCrl`). Checks then make requests only if that fails. With
    * `by-role`, a device whose certificate is only for TLS clients checks every few hours instead, if the mesh's outage
-   * budget is at least five hours.
+   * budget is at least five hours and its chain is not a local one, such as that of `swarmkeep up`.
    */
   readonly waits?: boolean | "by-role" | undefined;
   readonly clock?: Clock;

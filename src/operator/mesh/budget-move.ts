@@ -1,7 +1,7 @@
-/** Checks a move that changes the lifetime of lists, and so the outage budget. */
+/** Chooses and checks a move that changes the lifetime of lists, and so the outage budget. */
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { outageBudgetSeconds } from "../../base/statements/mesh-times.js";
-import { type ListedFleets, shortfallOf, whySerialsLost } from "../../ca/core/outage-budget.js";
+import { survivedSeconds, survivingOutage } from "../../base/statements/mesh-times.js";
+import { type ListedFleets, reachableOutage, shortfallOf, whySerialsLost } from "../../ca/core/outage-budget.js";
 import { hasSecondListFormat } from "../../ca/core/x509/list-format.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
@@ -18,6 +18,12 @@ export async function listedFleets(ledger: MeshLedger): Promise<ListedFleets> {
       quota: Number(policy.quota),
     })),
   };
+}
+
+/** Returns the parameters of a move for which none are given: the present ones, with the largest budget that fits. */
+export async function usualParameters(ledger: MeshLedger, current: MeshParameters): Promise<MeshParameters> {
+  const outage = reachableOutage(current, await listedFleets(ledger));
+  return outage === undefined ? current : survivingOutage(current, outage);
 }
 
 /**
@@ -41,11 +47,10 @@ export async function reviewListLifetime(
       details: { parameter: "headLifetimeSeconds" },
     });
   }
-  const budget = outageBudgetSeconds(next);
-  if (budget <= outageBudgetSeconds(current)) return;
-  for (const line of describeOutage(next)) say(line);
+  if (next.headLifetimeSeconds < current.headLifetimeSeconds) return;
+  for (const line of describeOutage(next, current)) say(line);
   for (const { fleetId, maximumLifetime } of mesh.fleets) {
-    const shortfall = shortfallOf(maximumLifetime, budget);
+    const shortfall = shortfallOf(maximumLifetime, survivedSeconds(next));
     if (shortfall !== undefined) say(`warning      certificates of fleet ${fleetId} ${shortfall}`);
   }
 }

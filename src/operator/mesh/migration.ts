@@ -39,13 +39,13 @@ import { swarmSignature } from "../proposals/proposal-kind.js";
 import { lossesBy, parametersInForce, reviewSuccessor } from "./successor-review.js";
 import { withSigners } from "../../ca/client/signers.js";
 import type { Signers } from "../../ca/client/swarm-signature.js";
-import { listedFleets } from "./budget-move.js";
+import { listedFleets, usualParameters } from "./budget-move.js";
 import { fittedToBudget } from "../../ca/core/outage-budget.js";
 
 export interface MigrationOptions extends AdoptionOptions {
-  /** New parameters; by default those of the mesh. */
+  /** New parameters; by default those of the mesh, with the largest outage budget that fits. */
   readonly parameters?: { readonly values: MeshParameters; readonly path: string } | undefined;
-  /** A new outage budget for the mesh's present parameters, in place of `parameters`. */
+  /** The outage to survive with the mesh's present parameters, in place of `parameters`. */
   readonly budgetSeconds?: number | undefined;
   /** File of the proposal for the validators' operators. */
   readonly proposalPath: string;
@@ -137,10 +137,12 @@ async function migrate(
       ? options.parameters
       : { values: fittedToBudget(former, budgetSeconds, await listedFleets(ledger)), path: "--survive-outage" };
   const hasMoved = ledger.places.all.length > 1;
-  // Detect a rerun of the command, with the same options, after a completed move.
+  const isKept = (next: MeshParameters): boolean => formatParameters(next) === formatParameters(former);
+  // Detect a rerun of the command after a completed move. Without options, that must not undo a shorter choice.
   const isSame =
-    parameters === undefined ||
-    ((hasMoved || budgetSeconds !== undefined) && formatParameters(parameters.values) === formatParameters(former));
+    parameters === undefined
+      ? hasMoved || isKept(await usualParameters(ledger, former))
+      : (hasMoved || budgetSeconds !== undefined) && isKept(parameters.values);
   // Copy any changes that reached the former contracts after the previous move. This is the last chance, since the next
   // move copies only from the current contracts.
   if (hasMoved) await adoptLate(adoptionOf(formerLedger(ledger), ledger.addresses, sender, options));
@@ -154,7 +156,7 @@ async function migrate(
       {
         kind: "usage",
         code: "nothing-to-migrate",
-        advice: "Use --parameters to move it to contracts with other parameters.",
+        advice: "Use --survive-outage or --parameters to move it to contracts with other parameters.",
       },
     );
   }

@@ -28,7 +28,7 @@ import { parametersInForce, whyOutdated } from "./successor-review.js";
 import { expectFitChain } from "../../ledger/chain-trial.js";
 import { rootCoordinates } from "../../ca/core/roots/root-steps.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
-import { reviewListLifetime } from "./budget-move.js";
+import { reviewListLifetime, usualParameters } from "./budget-move.js";
 
 export interface MoveTarget {
   readonly addresses: MeshAddresses;
@@ -153,7 +153,7 @@ async function decided(
     });
   }
   const current = await parametersInForce(ledger);
-  const parameters = given?.values ?? begun?.parameters ?? current;
+  const parameters = given?.values ?? begun?.parameters ?? (await usualParameters(ledger, current));
   const lasting = ["tickSeconds", "certificatePeriodSeconds"] as const;
   const changed = lasting.find((name) => parameters[name] !== current[name]);
   if (changed !== undefined) {

@@ -13,7 +13,7 @@ export interface ProvisionRequest {
   readonly batch: string;
   /** The scope of the devices' certificates, such as `grp:plant/meters`. */
   readonly scope: string;
-  /** The lifetime of the devices' certificates; one day by default. */
+  /** The lifetime of the devices' certificates; by default enough for the mesh's outage budget, and at least a day. */
   readonly lifetimeSeconds?: number | undefined;
   /** 0 sensor (the default), 1 actuator, 2 gateway; others up to 255 as the fleet defines. */
   readonly deviceClass?: number | undefined;

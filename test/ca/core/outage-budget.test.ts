@@ -7,9 +7,18 @@ import {
   freshnessOfList,
   freshnessSeconds,
   outageBudgetSeconds,
+  survivedSeconds,
 } from "../../../src/base/statements/mesh-times.js";
 import { checkAttestation } from "../../../src/ca/core/issuance-rules.js";
-import { fittedToBudget, lifetimeForBudget, presetWithBudget } from "../../../src/ca/core/outage-budget.js";
+import {
+  fittedToBudget,
+  lifetimeForBudget,
+  presetWithBudget,
+  reachableOutage,
+} from "../../../src/ca/core/outage-budget.js";
+import { firstFailure } from "../../../src/ca/core/time-left.js";
+import { budgetFinding } from "../../../src/commands/doctor/short-lifetimes.js";
+import { describeOutage } from "../../../src/operator/mesh/outage-summary.js";
 import { issuanceLedger } from "../../../src/ca/node/issuing/issuing.js";
 import { isHeadNeeded } from "../../../src/ca/node/revocation/posting.js";
 import { CHAINS, CHAIN_PARAMETERS } from "../../../src/committee/client/chains.js";
@@ -25,7 +34,7 @@ const { consortium, local } = CHAIN_PARAMETERS;
 const PRESETS = Object.entries(CHAIN_PARAMETERS);
 
 describe("the outage budget", () => {
-  it("leaves all times of the presets and of `up` as they are", () => {
+  it("leaves all times of a mesh without a budget as they are", () => {
     for (const preset of [...Object.values(CHAIN_PARAMETERS), { ...local, headLifetimeSeconds: 3_600 }]) {
       const expires = preset.headLifetimeSeconds;
       const found = [freshnessSeconds(preset), freshnessOfList({ issued: 0, expires }), lifetimeForBudget(preset)];
@@ -43,7 +52,7 @@ describe("the outage budget", () => {
 
   it("keeps the times of agents' confirmations and proofs, on every chain", () => {
     for (const [name, preset] of PRESETS) {
-      for (const budget of [60, 61, 1_800, DAY, 7 * DAY]) {
+      for (const budget of [60, 61, 1_800, DAY, 5 * DAY]) {
         const expires = presetWithBudget(preset, budget).headLifetimeSeconds;
         expect(freshnessOfList({ issued: 0, expires }), name).to.equal(preset.headLifetimeSeconds);
       }
@@ -52,10 +61,10 @@ describe("the outage budget", () => {
 
   it("makes the oldest list, and a certificate just before its renewal, outlast the budget", () => {
     for (const [name, preset] of PRESETS) {
-      for (const budget of [60, 120, 1_800, 3_100, 8 * 3_600, DAY, 7 * DAY]) {
+      for (const budget of [60, 120, 1_800, 3_100, 17_990, 18_000, 8 * 3_600, DAY, 5 * DAY]) {
         const times = presetWithBudget(preset, budget);
         expect(freshnessSeconds(times), name).to.equal(preset.headLifetimeSeconds);
-        expect(outageBudgetSeconds(times), name).to.equal(budget);
+        expect(survivedSeconds(times), name).to.be.within(budget, budget + 9);
         expect(brokenBounds(times, CHAINS[name as "base"]?.pace), name).to.deep.equal([]);
         const expires = lifetimeForBudget(times);
         expect(expires - renewalTime({ notBefore: 0, expires }, 0), name).to.be.above(budget);
@@ -63,12 +72,51 @@ describe("the outage budget", () => {
     }
   });
 
+  it("a new mesh's clients survive a day by default, on every chain", () => {
+    for (const [name, preset] of PRESETS) {
+      const head = { issued: 0, expires: presetWithBudget(preset).headLifetimeSeconds };
+      const now = preset.headLifetimeSeconds;
+      const first = firstFailure({ head, fleets: [], deadlines: [], isSigning: false, now });
+      expect(first?.ends, name).to.be.within(now + DAY, now + DAY + 9);
+    }
+  });
+
+  it("a move reaches the longest outage that fits, up to a day, and never shortens lists", () => {
+    const reached = (times: typeof local, maximumLifetime = DAY) =>
+      reachableOutage(times, { secondListFormat: true, fleets: [{ fleetId: 3n, maximumLifetime, quota: 4 }] });
+    expect([reached(consortium), reached(consortium, 61 * DAY), reached(local)]).to.deep.equal([DAY, 67_560, 56_040]);
+    for (const times of [presetWithBudget(consortium), { ...consortium, headLifetimeSeconds: 2 * DAY }])
+      expect(reached(times)).to.equal(undefined);
+  });
+
+  it("the summary of a move says how much longer a revoked device can pass", () => {
+    const [day, hour] = [presetWithBudget(consortium), presetWithBudget(consortium, 3_600)];
+    expect(describeOutage(day, consortium).at(-1)).to.include("pass for 30h longer than now");
+    expect(describeOutage(day, hour).at(-1)).to.include("pass for 29h longer than now");
+    expect(describeOutage(hour, day).join()).not.to.include("longer");
+  });
+
+  it("doctor names the move for a budget under a day, unless no move can lengthen it", () => {
+    const mesh = { secondListFormat: true, fleets: [] };
+    expect(budgetFinding(presetWithBudget(consortium), mesh).level).to.equal("ok");
+    for (const [times, outage] of [
+      [consortium, "1d"],
+      [{ ...consortium, headLifetimeSeconds: DAY + 1_801 }, "1d"],
+      [local, "934m"],
+    ] as const) {
+      const { level, remedy } = budgetFinding(times, mesh);
+      expect(`${level} ${remedy}`).to.include(`warning Run \`swarmkeep mesh migrate --survive-outage ${outage}\``);
+    }
+    const { level, message } = budgetFinding(fittedToBudget(local, 934 * 60, mesh), mesh);
+    expect(`${level} ${message}`).to.match(/^ok .* only 934m; this cannot be changed/);
+  });
+
   it("refuses a budget that does not fit, and names the largest that does", () => {
     const fleets = [{ fleetId: 3n, maximumLifetime: 61 * DAY, quota: 4 }];
     const cases = [
-      [consortium, 999_999_999 * DAY, [], "P-256 issuer", 7 * DAY],
-      [consortium, DAY + 3_600, fleets, "fleet 3", 1_408 * 60],
-      [local, DAY, [], "periods of 1h", 1_167 * 60],
+      [consortium, 999_999_999 * DAY, [], "P-256 issuer", (7 * DAY * 4) / 5],
+      [consortium, DAY + 3_600, fleets, "fleet 3", 1_126 * 60],
+      [local, DAY, [], "periods of 1h", 934 * 60],
     ] as const;
     for (const [times, budget, fleets, cause, largest] of cases) {
       const fit = (seconds: number) => () => fittedToBudget(times, seconds, { secondListFormat: true, fleets });

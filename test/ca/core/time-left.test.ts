@@ -22,7 +22,7 @@ describe("the time until devices fail", () => {
     expect(first({ head: undefined })).to.equal(undefined);
   });
 
-  it("leaves clients four fifths of an outage budget of five hours or more", () => {
+  it("deducts the clients' lag from an outage budget of five hours or more", () => {
     const under = (budget: number) => first({ head: { issued: 0, expires: 1_801 + budget } });
     expect(under(108_000)).to.include({ name: "the revocation list", ends: 1_801 + 86_400 });
     expect(first({ head: { issued: 0, expires: 109_801 }, isOwnList: true })).to.include({ ends: 109_801 });

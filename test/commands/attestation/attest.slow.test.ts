@@ -59,12 +59,12 @@ describe("attest", () => {
     const made = await readFile(file("made.json"), "utf8");
     const again = ["policy", "init", "--from", file("good.evidence"), "--out", file("made.json")] as const;
     await succeed(...again);
-    await writeFile(file("made.json"), made.replace("1d", "2d"));
+    await writeFile(file("made.json"), made.replace("4d", "2d"));
     expectSentence(await attest(...again), "usage", "policy-exists");
     expect(await readFile(file("made.json"), "utf8")).to.contain("2d");
     expectSentence(await attest("polcy", "init"), "usage", "unknown-command");
     await writeFile(file("policy.json"), `\ufeff${made}`);
-    await writeFile(file("other.json"), made.replace('"1d"', '"12h"'));
+    await writeFile(file("other.json"), made.replace('"4d"', '"12h"'));
     expect(await succeed("policy", "check", file("policy.json"))).to.match(/kinds +software/);
 
     expect(await succeed(...measured, "--policy", file("policy.json"))).to.match(/the machine satisfies the policy/);

@@ -7,6 +7,7 @@ import { createPrivateKey } from "node:crypto";
 import { expect } from "chai";
 import type { BaseWallet } from "ethers";
 
+import { presetWithBudget } from "../../../src/ca/core/outage-budget.js";
 import { CHAIN_PARAMETERS, DEFAULT_CHAIN } from "../../../src/committee/client/chains.js";
 import { LOCAL_PARAMETERS, formatParameters } from "../../../src/committee/client/parameters.js";
 import { brokenBounds } from "../../../src/base/statements/mesh-times.js";
@@ -59,7 +60,7 @@ describe("mesh init", () => {
       const outcome = await swarmkeepInProcess(["mesh", "init", "--data", path, "--fast-keystore", ...words]);
       expect(outcome.code, outcome.stderr).to.equal(0);
       expect(await readFile(join(path, "mesh-parameters.json"), "utf8")).to.equal(
-        formatParameters(CHAIN_PARAMETERS[name]),
+        formatParameters(presetWithBudget(CHAIN_PARAMETERS[name])),
       );
     }
     for (const words of [

@@ -6,10 +6,11 @@ import { expect } from "chai";
 
 import { parsePem, pem } from "../../../src/base/encoding/pem.js";
 import { withOutageBudget } from "../../../src/base/statements/mesh-times.js";
+import { presetWithBudget } from "../../../src/ca/core/outage-budget.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { splitList } from "../../../src/ca/core/x509/list-changes.js";
 import { type FileOptions, fileSettings } from "../../../src/commands/device/file-options.js";
-import { PUBLIC_PARAMETERS } from "../../../src/committee/client/parameters.js";
+import { LOCAL_PARAMETERS, PUBLIC_PARAMETERS } from "../../../src/committee/client/parameters.js";
 import { clientPause } from "../../../src/device/tls/client-checks.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { endSavings, skipDiskSynchronisation } from "../../savings.js";
@@ -132,6 +133,14 @@ describe("following the revocation list by role", () => {
       expect([isCurrent(), all.held]).to.deep.equal([true, 2]);
     });
   }
+
+  it("a client of `up` waits for the list, although the mesh survives a day", async () => {
+    all.lifetimeSeconds = presetWithBudget(LOCAL_PARAMETERS).headLifetimeSeconds;
+    await run("client", 0);
+    await all.publish();
+    await all.pass(1);
+    expect([isCurrent(), all.held]).to.deep.equal([true, 2]);
+  });
 
   it("follows the lists of the P-256 issuer at the same pace", async () => {
     await all.issuer.publish([1]);

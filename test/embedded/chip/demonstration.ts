@@ -16,7 +16,7 @@ import { firmware } from "./firmware.js";
 import { AUDIENCE, FRAME, Sensor } from "./sensor.js";
 
 const SCOPE = "grp:local/sensors";
-const SLEEP_SECONDS = 2 * 86_400;
+const SLEEP_SECONDS = 4 * 86_400;
 const JOINED = /^is device (\d+), certified .* generation (\d+)/;
 const VERDICT = /^(?:accepted|refused) .*/;
 const NEEDED = ["cmake", "make", "arm-none-eabi-gcc", QEMU, "mosquitto", "openssl"];
@@ -136,7 +136,7 @@ async function revoke(index: string): Promise<void> {
 }
 
 async function sleepThroughRekey(): Promise<void> {
-  heading("6. Chip A is switched off. The mesh replaces its keys, and two days pass.");
+  heading("6. Chip A is switched off. The mesh replaces its keys, and four days pass.");
   const { data, stack, heap } = a.memory;
   a.powerOff();
   b.powerOff();

@@ -13,7 +13,7 @@ const DAY = 86_400;
 describe("mesh migrate --survive-outage", () => {
   let moving: MovingMesh;
   before(async () => {
-    moving = await movingMesh(release4, undefined, { headLifetimeSeconds: DAY + 1_801, unbondingSeconds: 8 * DAY + 1 });
+    moving = await movingMesh(release4, undefined, { headLifetimeSeconds: 109_801, unbondingSeconds: 9 * DAY });
   });
   after(() => moving.close());
 

@@ -152,7 +152,7 @@ async function changesBy(ledger: MeshLedger, successor: SuccessorProposal): Prom
     "verified     the root CA's signature, the code of all contracts, and the transactions that created them",
     ...(changed.length === 0 ? ["parameters   unchanged"] : []),
     ...changed.map((name) => `parameter    ${name} ${before[name]} -> ${after[name]}`),
-    ...(changed.includes("headLifetimeSeconds") ? describeOutage(after) : []),
+    ...(changed.includes("headLifetimeSeconds") ? describeOutage(after, before) : []),
     ...(await lossesBy(ledger, nextAnchor)),
   ];
 }
