@@ -94,13 +94,14 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   ],
   explorer: [harmless(beside("anchor", "mesh"))],
   "cert verify": [
-    without("max-list-age", "proof challenge"),
+    beside("max-list-age", "no-revocation"),
+    beside("validator", "offline"),
     without("exact-scope", "scope"),
     harmless(beside("no-revocation", "proof challenge")),
-    ONE_BUNDLE,
   ],
   "cert recover": [ONE_BUNDLE],
   "attest verify-claims": [ONE_BUNDLE],
   "anonymous verify": [ONE_BUNDLE],
+  "message verify": [beside("validator", "offline")],
   "message sign": [harmless(beside("discover", "offline"))],
 };

@@ -201,7 +201,7 @@ describe("commands of a device", function () {
 
     const certificate = join(folder, "device", "certificate.cbor");
     const proof = join(folder, "device", "proof.cbor");
-    await fail(["cert", "verify", certificate], 2, "option-missing");
+    await fail(["cert", "verify", certificate, "--offline"], 2, "option-missing");
     await fail(
       ["cert", "verify", certificate, "--no-revocation", "--scope", "geo:u3", "--challenge", CHALLENGE],
       4,

@@ -31,7 +31,7 @@ describe("--grace", () => {
     return (JSON.parse(stdout) as { grace?: { limitSeconds: number } }).grace?.limitSeconds ?? "no grace";
   }
   function verifiers(): Record<string, readonly string[]> {
-    const expected = ["--audience", "gate", "--scope", "geo:u33"];
+    const expected = ["--offline", "--audience", "gate", "--scope", "geo:u33"];
     return {
       presentation: ["cert", "verify", file("presentation"), "--challenge", CHALLENGE, ...expected],
       message: ["message", "verify", file("message"), ...expected],

@@ -305,7 +305,7 @@ describe("the commands for messages", () => {
     const { signedAt } = verify.decodeSignedMessage(await readFile(file("bare")));
     const earlier = new Date(1000 * (signedAt - 100)).toISOString();
     for (const [name, words, code, problem] of [
-      ["bare", [], EXIT.refused, "proof-missing"],
+      ["bare", ["--offline"], EXIT.refused, "proof-missing"],
       ["digits", ["--audience", "commands"], EXIT.refused, "wrong-audience"],
       ["digits", ["--scope", "geo:u3", "--exact-scope"], EXIT.refused, "out-of-scope"],
       ["digits", ["--received-at", earlier], EXIT.refused, "message-future"],

@@ -16,6 +16,8 @@ import { codeOf } from "../errors.js";
 import { keySecret } from "./device-fixture.js";
 import { type TlsMesh, startTlsMesh } from "./tls-mesh.js";
 
+type Handler = ReturnType<TlsMesh["mesh"]["validator"]>["handle"];
+
 describe("a device's memory of heads", () => {
   const CHALLENGE = new Uint8Array(16).fill(7);
   const [ACCEPTED, REFUSED] = [Array(3).fill("accepted"), Array(3).fill("head-rollback")];
@@ -41,12 +43,35 @@ describe("a device's memory of heads", () => {
     return code === 0 ? "accepted" : (/"code": ?"([a-z-]+)"/.exec(stdout + stderr)?.[1] ?? stderr);
   }
   const EXPECTED = ["--audience", "gate", "--scope", "geo:u33"];
-  /** Returns the verdicts on the neighbour's presentation, message and certificate, all under its old head. */
-  const verdicts = async (...more: string[]): Promise<string[]> => [
-    await verdict("cert", "verify", file("presentation"), "--challenge", hex(CHALLENGE), ...EXPECTED, ...more),
-    await verdict("message", "verify", file("message"), ...EXPECTED, ...more),
-    await verdict("cert", "verify", file("certificate"), "--proof", file("proof"), ...more),
+  const commands = (): string[][] => [
+    ["cert", "verify", file("presentation"), "--challenge", hex(CHALLENGE), ...EXPECTED],
+    ["message", "verify", file("message"), ...EXPECTED],
+    ["cert", "verify", file("certificate"), "--proof", file("proof")],
   ];
+  /** Returns the verdicts on the neighbour's presentation, message and certificate, all under its old head. */
+  async function online(...more: string[]): Promise<string[]> {
+    const found: string[] = [];
+    for (const words of commands()) found.push(await verdict(...words, ...more));
+    return found;
+  }
+  const verdicts = (...more: string[]): Promise<string[]> => online("--offline", ...more);
+  /** Returns what each command reports of its knowledge, and its warning. */
+  async function reports(...more: string[]) {
+    const found: { fresh: boolean; ageSeconds: number; validators: number; stderr: string }[] = [];
+    for (const words of commands()) {
+      const { code, stdout, stderr } = await swarmkeepInProcess([...words, ...more, "--data", device, "--json"]);
+      expect(code, stderr).to.equal(0);
+      const { knowledge, head } = JSON.parse(stdout);
+      found.push({ ...knowledge, number: head.number, stderr });
+    }
+    return found;
+  }
+  /** Runs `work` while these validators answer requests with `handle`. */
+  async function whileServing(seats: number[], handle: Handler, work: () => Promise<void>): Promise<void> {
+    const all = seats.map((seat) => tls.mesh.validator(seat)).map((one) => [one, one.handle] as const);
+    for (const [one] of all) one.handle = handle;
+    await work().finally(() => all.forEach(([one, honest]) => (one.handle = honest)));
+  }
 
   before(async () => {
     [tls, folder] = [await startTlsMesh(4), await scratchFolder()];
@@ -81,6 +106,66 @@ describe("a device's memory of heads", () => {
       await withAgent(device, (agent) => agent.drlProof());
       expect(await verdicts()).to.deep.equal(ACCEPTED);
     }
+  });
+
+  it("a verifying command refuses a revoked device by a fresh proof, also if one validator serves the old one", async () => {
+    serve(40, neighbour);
+    expect(await verdicts()).to.deep.equal(ACCEPTED);
+    const body = await readFile(file("proof"));
+    await whileServing(
+      [1],
+      () => ({ body }),
+      async () => {
+        for (const [i, words] of commands().entries()) {
+          await cp(file("verifier"), (device = file(`unaware-${i}`)), { recursive: true });
+          expect(await verdict(...words), words[0]).to.equal("revoked");
+        }
+      },
+    );
+  });
+
+  it("a verifying command reports fresh knowledge after f + 1 answers, and needs no --proof then", async () => {
+    serve(90);
+    for (const report of await reports()) {
+      expect(report).to.include({ fresh: true, stderr: "" });
+      expect(report.validators).to.be.at.least(2);
+    }
+    expect(await verdict("cert", "verify", file("certificate"))).to.equal("accepted");
+  });
+
+  it("a verifying command with --offline asks nobody, and reports the age of its proof", async () => {
+    for (const { calls } of tls.mesh.validators) calls.length = 0;
+    for (const report of await reports("--offline")) {
+      expect(report).to.include({ fresh: false, validators: 0, stderr: "" });
+      expect(report.ageSeconds).to.be.at.least(100);
+    }
+    expect(tls.mesh.validators.flatMap(({ calls }) => calls)).to.deep.equal([]);
+  });
+
+  it("a single validator makes a verifying command use no older proof than its own, and is reported", async () => {
+    serve(-60);
+    await whileServing(
+      [2, 3, 4],
+      () => ({ body: Uint8Array.of(0) }),
+      async () => {
+        for (const report of await reports()) {
+          expect(report).to.include({ fresh: false, validators: 1, number: 100 });
+          expect(report.stderr).to.contain("too few validators have sent a valid proof");
+        }
+      },
+    );
+  });
+
+  it("a verifying command goes on with its own proof if all validators stay silent", async () => {
+    await whileServing(
+      [1, 2, 3, 4],
+      () => new Promise(() => undefined),
+      async () => {
+        const { stdout, stderr } = await swarmkeepInProcess([...commands()[1]!, "--data", device]);
+        expect(stdout).to.match(/^accepted/);
+        expect(stderr).to.match(/^warning: the revocation list is .* old, and too few validators/);
+      },
+    );
   });
 
   it("lets no command accept a device whose revocation the running agent has seen", async () => {
@@ -153,13 +238,13 @@ describe("a device's memory of heads", () => {
         ["", file("empty"), file("damaged"), folder, file("missing/file")].map((path) => [option, path]),
       ),
     ];
-    for (const words of wrong) expect(await verdicts(...words), words.join(" ")).not.to.include("accepted");
+    for (const words of wrong) expect(await online(...words), words.join(" ")).not.to.include("accepted");
     const required = { "--challenge": hex(CHALLENGE), "--audience": "gate", "--scope": "geo:u33" };
     for (const omitted of Object.keys(required)) {
       const rest = Object.entries(required).filter(([option]) => option !== omitted);
       expect(await verdict("cert", "verify", file("presentation"), ...rest.flat())).not.to.equal("accepted");
     }
-    expect(await verdict("cert", "verify", file("certificate"))).to.equal("option-missing");
+    expect(await verdict("cert", "verify", file("certificate"), "--offline")).to.equal("option-missing");
     expect(await verdicts()).to.deep.equal(ACCEPTED);
   });
 

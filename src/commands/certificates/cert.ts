@@ -1,9 +1,9 @@
-/** `cert show` and `cert verify`: decode and verify certificates and presentations, offline. */
+/** `cert show` and `cert verify`: decode and verify certificates and presentations. */
 import type { Command } from "commander";
 
 import { type Certificate, decodeCertificate, verifyCertificate } from "../../ca/core/certificate.js";
 import { decodeDrlProof, verifyDrlProof } from "../../ca/core/drl.js";
-import { decodePresentation } from "../../ca/core/presentation.js";
+import { decodePresentation, encodePresentation } from "../../ca/core/presentation.js";
 import { checkScope } from "../../ca/core/required-scope.js";
 import { DER } from "../../base/encoding/der.js";
 import { Refusal } from "../../base/encoding/refusal.js";
@@ -25,11 +25,12 @@ import {
   readObject,
 } from "../shared/trust.js";
 import { checkStoredCrl } from "../shared/verifier-memory.js";
+import { type OfflineOption, freshProof, offlineOption, reportKnowledge } from "./fresh-proof.js";
 import { certificateToVerify } from "./given-certificate.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
 import { type ListAgeOption, listAgeOf, listAgeOption } from "./list-age-option.js";
 
-interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption {
+interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption, OfflineOption {
   readonly challenge?: string;
   readonly audience?: string;
   readonly scope?: string;
@@ -53,15 +54,16 @@ export function register(group: Command): void {
 
   withTrustOptions(group.command("verify"))
     .description(
-      "verify a presentation, or a compact or X.509 certificate with its revocation proof; exits with 0 if accepted, else 4",
+      "verify a presentation, or a compact or X.509 certificate, with the newest revocation proof in reach; exits with 0 if accepted, else 4",
     )
     .argument("<file>", "presentation or certificate; - is the standard input")
     .option("--challenge <hex>", "the challenge that the presentation answers; required for a presentation")
     .option("--audience <text>", "the expected audience of a presentation; by default none")
     .option("--scope <scope>", "the required scope; mandatory for a presentation")
     .option("--exact-scope", "require exactly this scope")
-    .option("--proof <file>", "revocation proof of a certificate; a presentation contains its own")
+    .option("--proof <file>", "revocation proof of a certificate, used unless a validator has a newer one")
     .option("--no-revocation", "verify a certificate without a revocation proof: a revoked one is accepted")
+    .addOption(offlineOption())
     .addOption(graceOption())
     .addOption(listAgeOption())
     .action(
@@ -108,44 +110,46 @@ function isPresentation(encoded: Uint8Array): boolean {
   }
 }
 
-function needed(value: string | undefined, option: string, why: string, without?: string): string {
+function needed(value: string | undefined, option: string, why: string): string {
   if (value !== undefined) return value;
   throw new SwarmkeepError(`${option} is missing: ${why}`, {
     kind: "usage",
     code: "option-missing",
-    advice: `Give it with ${option}${without === undefined ? "" : `, or skip the check with ${without}`}.`,
+    advice: `Give it with ${option}.`,
   });
 }
 
-async function judgePresentation(
-  encoded: Uint8Array,
-  { trust, checks, memory, context }: Setting,
-  options: VerifyOptions,
-) {
+async function judgePresentation(encoded: Uint8Array, setting: Setting, options: VerifyOptions) {
+  const { trust, checks, memory, context } = setting;
   if (options.proof !== undefined) {
     throw new SwarmkeepError("--proof is for certificates; a presentation contains its own proof", {
       kind: "usage",
       code: "option-conflict",
-      advice: "Omit --proof. For a newer proof, the presenter has to fetch one and answer again.",
+      advice: "Omit --proof. Without --offline, the command asks validators for a newer proof.",
     });
   }
   const challenge = needed(options.challenge, "--challenge", "a presentation is valid for one challenge only");
-  const result = verifyPresentation({
-    trust,
-    presentation: encoded,
+  const expected = {
     challenge: parseHex(challenge, "--challenge"),
     audience: options.audience ?? "",
     scope: checkedScope(needed(options.scope, "--scope", "a certificate is valid within its scope only")),
     scopeRule: options.exactScope === true ? "equal" : "overlap",
-    now: nowSeconds(),
     graceSeconds: graceOf(options),
     maximumListAgeSeconds: listAgeOf(options),
-    memory,
-    checks,
-  });
+  } as const;
+  const shown = decodePresentation(encoded);
+  const inquiry = await freshProof(setting, decodeCertificate(shown.certificate).index, shown.drlProof, options);
+  // The answer's signature does not cover the proof.
+  const presentation = encodePresentation({ ...shown, drlProof: inquiry.proof ?? shown.drlProof });
+  const result = verifyPresentation({ ...expected, trust, presentation, now: nowSeconds(), memory, checks });
   if (!result.accepted) throw result.refusal;
   await checkStoredCrl(context, trust, result);
-  return { ...describeCertificate(result), head: describeHead(result.head), ...describeGrace(result.grace) };
+  return {
+    ...describeCertificate(result),
+    head: describeHead(result.head),
+    ...reportKnowledge(context, result.head, inquiry),
+    ...describeGrace(result.grace),
+  };
 }
 
 /** Verifies a device's X.509 certificate. Possession of its key is proven by TLS, not here. */
@@ -175,18 +179,23 @@ function expectScope(found: string, options: VerifyOptions): void {
 
 async function judgeRevocation(
   { index, serial }: Pick<Certificate, "index" | "serial">,
-  { trust, checks, memory, context }: Setting,
+  setting: Setting,
   options: VerifyOptions,
 ) {
+  const { trust, checks, memory, context } = setting;
   if (!options.revocation && options.proof === undefined)
     return { revocation: "not checked", possession: "not proven" };
-  const file = needed(
-    options.proof,
-    "--proof",
-    "revocation can be checked only with a proof, from `swarmkeep drl proof --device <index> --out <file>`",
-    "--no-revocation",
-  );
-  const proof = decodeDrlProof(await readObject(file));
+  const given = options.proof === undefined ? undefined : await readObject(options.proof);
+  const inquiry = await freshProof(setting, index, given, options);
+  if (inquiry.proof === undefined) {
+    throw new SwarmkeepError("--proof is missing: no validator has supplied a revocation proof", {
+      kind: "usage",
+      code: "option-missing",
+      advice:
+        "Give one from `swarmkeep drl proof --device <index> --out <file>`, or skip the check with --no-revocation.",
+    });
+  }
+  const proof = decodeDrlProof(inquiry.proof);
   const grace = verifyDrlProof(proof, index, {
     trust,
     now: nowSeconds(),
@@ -196,5 +205,6 @@ async function judgeRevocation(
     maximumListAgeSeconds: listAgeOf(options),
   });
   await checkStoredCrl(context, trust, { index, serial, head: proof.head });
-  return { head: describeHead(proof.head), ...describeGrace(grace), possession: "not proven" };
+  const knowledge = reportKnowledge(context, proof.head, inquiry);
+  return { head: describeHead(proof.head), ...knowledge, ...describeGrace(grace), possession: "not proven" };
 }

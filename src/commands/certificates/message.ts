@@ -10,7 +10,6 @@ import { timeOfReceipt } from "../shared/receipt-option.js";
 import { type CommandContext, action, describe, readInput } from "../../terminal/command.js";
 import { describeCertificate, describeHead, describeMessage } from "../shared/describe-objects.js";
 import { MAXIMUM_MESSAGE_FILE, type TrustOptions, commandTrust, nowSeconds, readObject } from "../shared/trust.js";
-import { COSE_ALG } from "../../base/statements/cose.js";
 import { openDevice } from "../../device/open.js";
 import { sharedSigner } from "../../device/shared-signer.js";
 import { decodeCertificate } from "../../ca/core/certificate.js";
@@ -19,7 +18,7 @@ import { verifyMessage } from "../../ca/core/verify-message.js";
 import { interruptible } from "../device/with-device.js";
 import { type DiscoverOptions, discoveryOf, withDiscoverOption } from "../device/nearby.js";
 import { withTrustOptions } from "./drl.js";
-import { fetchNewestProof } from "./fetch-proof.js";
+import { type OfflineOption, freshProof, offlineOption, reportKnowledge } from "./fresh-proof.js";
 import { checkStoredCrl } from "../shared/verifier-memory.js";
 import { type GraceOption, describeGrace, graceOf, graceOption } from "./grace-option.js";
 import { type ListAgeOption, listAgeOf, listAgeOption } from "./list-age-option.js";
@@ -30,7 +29,7 @@ interface SignOptions extends DiscoverOptions, GraceOption {
   readonly out?: string;
 }
 
-interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption {
+interface VerifyOptions extends TrustOptions, GraceOption, ListAgeOption, OfflineOption {
   readonly audience: string;
   readonly scope: string;
   readonly exactScope?: boolean;
@@ -51,9 +50,7 @@ export function register(group: Command): void {
     .action(action(sign));
 
   withTrustOptions(group.command("verify"))
-    .description(
-      "verify a signed message, offline unless --validator is given, which supplies the newest revocation proof; exits with 0 if accepted, else 4",
-    )
+    .description("verify a signed message, with the newest revocation proof in reach; exits with 0 if accepted, else 4")
     .argument("<file>", "the message's bytes, or their hexadecimal digits; - is the standard input")
     .requiredOption("--audience <text>", "the audience that the message must have")
     .requiredOption("--scope <scope>", "the required scope")
@@ -64,6 +61,7 @@ export function register(group: Command): void {
     )
     .option("--max-age <time>", "longest time from signing to receipt", "24h")
     .option("--proof <file>", "revocation proof of the device, in place of that in the message")
+    .addOption(offlineOption())
     .addOption(graceOption())
     .addOption(listAgeOption())
     .option("--out <file>", "write the content of an accepted message to this file")
@@ -103,11 +101,10 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
   } as const;
   const message = await readObject(file, MAXIMUM_MESSAGE_FILE);
   const setting = await commandTrust(context, options);
-  const { index } = decodeCertificate(decodeSignedMessage(message).certificate);
-  const drlProof =
-    options.proof !== undefined
-      ? await readObject(options.proof)
-      : options.validator && (await fetchNewestProof(setting, index, COSE_ALG.bls, expected.graceSeconds));
+  const signed = decodeSignedMessage(message);
+  const given = options.proof === undefined ? signed.drlProof : await readObject(options.proof);
+  const inquiry = await freshProof(setting, decodeCertificate(signed.certificate).index, given, options);
+  const drlProof = inquiry.proof;
   const { trust, checks, memory } = setting;
   const result = verifyMessage({ ...expected, trust, message, drlProof, now: nowSeconds(), memory, checks });
   if (!result.accepted) throw result.refusal;
@@ -119,6 +116,7 @@ async function verify(context: CommandContext, options: VerifyOptions, file: str
     replayKey,
     ...describeCertificate(result),
     head: describeHead(head),
+    ...reportKnowledge(context, head, inquiry),
     ...describeGrace(result.grace),
   };
   context.print({ accepted: true, ...facts, content }, `accepted\n${describe(facts, "  ")}`);

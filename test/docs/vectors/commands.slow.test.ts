@@ -36,7 +36,7 @@ async function command(folder: string, one: BundleCase, words: readonly string[]
   const state = ["--memory", join(folder, "heads.json"), "--data", join(folder, "no-device")];
   const clock = mock.method(Date, "now", () => 1000 * (one.now as number));
   try {
-    const { code, stderr } = await swarmkeepInProcess([...words, ...trust, ...state, "--json"]);
+    const { code, stderr } = await swarmkeepInProcess([...words, ...trust, ...state, "--offline", "--json"]);
     return code === 0 ? "accepted" : (JSON.parse(stderr) as { error: { code: string } }).error.code;
   } finally {
     clock.mock.restore();

@@ -162,7 +162,7 @@ const DOMAINS = { externalAad, revocations };
 const COMMANDS = {
   "cert verify": { options: ["--no-revocation"], objectBy: certificateBy },
   "message verify": {
-    options: ["--audience", "telemetry", "--scope", "geo:u33db"],
+    options: ["--offline", "--audience", "telemetry", "--scope", "geo:u33db"],
     objectBy(signer: Group) {
       const signature = signer.sign(drlHeadToSign(COSE_ALG.eddsa, head, DOMAINS));
       const drlProof = encodeDrlProof({ ...proof, head, signature });
