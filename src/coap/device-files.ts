@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { enrolmentAttribute, makeCertificateRequest } from "../ca/core/x509/csr-proofs.js";
 import { gatewayPreSharedKey, preSharedKeyIdentity } from "../ca/core/pre-shared-key.js";
-import { makeFolder, writeAtomically } from "../base/runtime/atomic-file.js";
+import { makeFolder, writeOutside } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { preSharedIdentityKey, softwareIdentity } from "../ca/client/provisioning/identity.js";
 import { finalEnrolment } from "../ca/client/provisioning/early-delivery.js";
@@ -49,7 +49,7 @@ export async function writeCoapFiles(
     await makeFolder(folder);
     // Write the key first: this fails on another device's folder before anything is overwritten.
     await writeKeyOutput(join(folder, "key.der"), files["key.der"]);
-    for (const [name, content] of Object.entries(files)) await writeAtomically(join(folder, name), content);
+    for (const [name, content] of Object.entries(files)) await writeOutside(join(folder, name), content);
   } finally {
     for (const content of Object.values(files)) content.fill(0);
   }

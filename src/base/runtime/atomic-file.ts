@@ -4,7 +4,7 @@
  * (`file-missing`, `file-forbidden`, `disk-full`, ...).
  */
 import { randomBytes } from "node:crypto";
-import { closeSync, constants, fsyncSync, openSync } from "node:fs";
+import { closeSync, constants, existsSync, fsyncSync, openSync } from "node:fs";
 import {
   type FileHandle,
   chmod,
@@ -25,6 +25,8 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 import { failpoint } from "./failpoint.js";
 import { readStream } from "./limited-stream.js";
+import { eraseAbandoned, forgetTemporary, overwriteNow, temporaryPath } from "./temporaries.js";
+import { nameFile, openUnnamed } from "./unnamed-file.js";
 import { flagsForSync, isFolderSyncDeclined, isWindows, whileInUse } from "./windows-files.js";
 
 /** Readable and writable by the owner only. */
@@ -130,49 +132,120 @@ export function writeAtomically(
   content: FileContent,
   mode: number | FileAccess = PRIVATE_FILE,
 ): Promise<void> {
-  return writeAndMove(path, content, mode, (temporary) => whileInUse(() => rename(temporary, path)));
+  return writeAndMove(path, temporaryFor(path), content, mode, replacing(path));
+}
+
+type Move = (temporary: string) => Promise<void>;
+
+const replacing =
+  (path: string): Move =>
+  (temporary) =>
+    whileInUse(() => rename(temporary, path));
+
+/**
+ * Same as `writeAtomically`, outside a data folder, where nothing would remove a temporary file later. An interrupted
+ * write leaves none (`unnamed-file.ts`, `temporaries.ts`).
+ */
+export function writeOutside(
+  path: string,
+  content: FileContent,
+  mode: number | FileAccess = PRIVATE_FILE,
+): Promise<void> {
+  return writeUnseen(path, content, mode, replacing(path));
+}
+
+/** A name has at most 255 bytes, so the prefix takes only this many characters of three bytes. */
+const PREFIX_CHARACTERS = 64;
+
+/** Returns how the temporary files of `writeOutside` begin. */
+export function temporaryPrefix(path: string): string {
+  return join(dirname(path), `.${basename(path).slice(0, PREFIX_CHARACTERS).toWellFormed()}.`);
+}
+
+/** @param move as for `writeAndMove`; not called if the file could take a free name directly */
+async function writeUnseen(path: string, content: FileContent, mode: number | FileAccess, move: Move): Promise<void> {
+  await eraseAbandoned(temporaryPrefix(path));
+  const temporary = await temporaryPath(temporaryPrefix(path));
+  const unnamed = await openUnnamed(dirname(path), typeof mode === "number" ? mode : PRIVATE_FILE);
+  let isNamed = false;
+  try {
+    if (unnamed === undefined) return await writeAndMove(path, temporary, content, mode, move);
+    await fill(unnamed, content, mode);
+    failpoint("atomic-file.before-rename");
+    const name = (existsSync(path) ? [temporary] : [path, temporary]).find((one) => nameFile(unnamed, one));
+    // A security module may forbid the link.
+    if (name === undefined)
+      return await writeAndMove(path, temporary, unnamed.createReadStream({ start: 0, autoClose: false }), mode, move);
+    isNamed = true;
+    // The link has changed the file's count of names, which only its own sync stores.
+    await Promise.all([name === temporary && move(temporary), unnamed.sync()]);
+    await syncMoved(path);
+  } catch (error) {
+    await eraseTemporary(temporary).catch(() => undefined);
+    throw fileError(path, error);
+  } finally {
+    forgetTemporary(temporary);
+    if (unnamed !== undefined) await closeUnnamed(unnamed, isNamed);
+  }
+}
+
+async function closeUnnamed(handle: FileHandle, isNamed: boolean): Promise<void> {
+  try {
+    if (!isNamed) overwriteNow(handle.fd);
+  } catch {
+    // A file that cannot be overwritten, as on a full disk, is still freed.
+  }
+  await handle.close();
+}
+
+async function fill(handle: FileHandle, content: FileContent, mode: number | FileAccess): Promise<void> {
+  await (typeof mode === "number" ? openToOthers(mode, () => handle.chmod(mode)) : grant(handle, mode));
+  failpoint("atomic-file.before-write");
+  await writeFile(handle, content);
+  await handle.sync();
+  failpoint("atomic-file.after-write");
+}
+
+async function syncMoved(path: string): Promise<void> {
+  failpoint("atomic-file.after-rename");
+  await syncFolder(dirname(path));
+  failpoint("atomic-file.after-sync");
 }
 
 /** @param move gives the complete temporary file the name `path`, or removes it */
 async function writeAndMove(
   path: string,
+  temporary: string,
   content: FileContent,
   mode: number | FileAccess,
-  move: (temporary: string) => Promise<void>,
+  move: Move,
 ): Promise<void> {
-  const temporary = temporaryFor(path);
   let renamed = false;
   try {
     const handle = await open(temporary, "wx", typeof mode === "number" ? mode : PRIVATE_FILE);
     try {
-      await (typeof mode === "number" ? openToOthers(mode, () => handle.chmod(mode)) : grant(handle, mode));
-      failpoint("atomic-file.before-write");
-      await writeFile(handle, content);
-      await handle.sync();
-      failpoint("atomic-file.after-write");
+      await fill(handle, content, mode);
     } finally {
       await handle.close();
     }
     failpoint("atomic-file.before-rename");
     await move(temporary);
     renamed = true;
-    failpoint("atomic-file.after-rename");
-    await syncFolder(dirname(path));
-    failpoint("atomic-file.after-sync");
+    await syncMoved(path);
   } catch (error) {
     throw fileError(path, error);
   } finally {
-    // The first error is reported; remaining temporary files are removed when the data folder is next opened.
+    // The first error is reported; a remaining file is removed by `sweepTemporaries` or `eraseAbandoned`.
     if (!renamed) await eraseTemporary(temporary).catch(() => undefined);
   }
 }
 
 /**
- * Same as `writeAtomically`, but never replaces a file, not even one that appears meanwhile. Returns whether it wrote.
+ * Same as `writeOutside`, but never replaces a file, not even one that appears meanwhile. Returns whether it wrote.
  */
 export async function writeIfAbsent(path: string, content: FileContent, mode = PRIVATE_FILE): Promise<boolean> {
   let isWritten = true;
-  await writeAndMove(path, content, mode, async (temporary) => {
+  await writeUnseen(path, content, mode, async (temporary) => {
     try {
       await link(temporary, path);
     } catch {
@@ -224,7 +297,8 @@ async function replaceErasingByLink(path: string, content: Uint8Array): Promise<
 
 async function overwrite(handle: FileHandle): Promise<void> {
   const { size } = await handle.stat();
-  await handle.write(new Uint8Array(size), 0, size, 0);
+  const zeros = new Uint8Array(Math.min(size, 1 << 20));
+  for (let at = 0; at < size;) at += (await handle.write(zeros, 0, Math.min(zeros.length, size - at), at)).bytesWritten;
   await handle.sync();
 }
 

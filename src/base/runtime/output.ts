@@ -7,7 +7,7 @@ import { type Stats, chmodSync, createReadStream, fchmodSync, fstatSync, statSyn
 import { open, readlink, realpath, stat } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, resolve as absolute } from "node:path";
 
-import { type FileContent, PRIVATE_FILE, readIfPresent, writeAtomically } from "./atomic-file.js";
+import { type FileContent, PRIVATE_FILE, readIfPresent, writeOutside } from "./atomic-file.js";
 import { fileError, systemCode } from "./errors.js";
 import { keyFileExists, keyMaterialIn } from "./key-material.js";
 import { isWindows } from "./windows-files.js";
@@ -116,7 +116,7 @@ export async function readReplaced(path: string, maximumBytes?: number): Promise
 async function write(path: string, target: Target, content: FileContent, mode: number): Promise<void> {
   if (target.kind === "file") {
     const material = await keyMaterialIn(absolute(target.path));
-    return material === undefined ? writeAtomically(target.path, content, mode) : expectSame(path, content, material);
+    return material === undefined ? writeOutside(target.path, content, mode) : expectSame(path, content, material);
   }
   const pieces = piecesOf(content);
   try {

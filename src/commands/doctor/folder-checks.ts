@@ -1,11 +1,12 @@
 /** Checks of a data folder's own files, for every role. They work while its process runs, and repair nothing. */
 import { constants, existsSync } from "node:fs";
-import { access, mkdtemp, rm, stat, statfs } from "node:fs/promises";
+import { access, stat, statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 
 import * as v from "../../base/encoding/schema.js";
 import { readLimited } from "../../base/runtime/atomic-file.js";
+import { makeTemporaryFolder, removeTemporaryFolder } from "../../base/runtime/temporaries.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { wantedBytes } from "../../base/runtime/free-space.js";
 import { checkJournal } from "../../base/runtime/journal.js";
@@ -155,7 +156,7 @@ const rebuildAdvice = (file: string): string =>
   `Run \`touch ${shellWord(file + SUSPECT_SUFFIX)}\` as the folder's owner. Restart the validator: it sets the database aside, and rebuilds it from the other members.`;
 
 async function checkDatabase(file: string): Promise<Finding[]> {
-  const [copy, name] = [await mkdtemp(join(tmpdir(), "swarmkeep-doctor-")), basename(file)];
+  const [copy, name] = [await makeTemporaryFolder(join(tmpdir(), "swarmkeep-doctor-")), basename(file)];
   try {
     const isWanted = (found: Found): boolean => found.path === name || found.path === `${name}-wal`;
     await takeSnapshot(dirname(file), copy, { isWanted, areIndependent: false });
@@ -170,7 +171,7 @@ async function checkDatabase(file: string): Promise<Finding[]> {
           ),
         ];
   } finally {
-    await rm(copy, { recursive: true, force: true });
+    await removeTemporaryFolder(copy);
   }
 }
 

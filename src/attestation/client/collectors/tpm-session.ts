@@ -1,11 +1,12 @@
 /** Runs a sequence of tpm2-tools commands that share a temporary folder. */
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { readTpmPassword } from "../../../base/runtime/passphrase.js";
 import { retry } from "../../../base/runtime/retry.js";
 import { runProgram } from "../../../base/runtime/programs.js";
+import { makeTemporaryFolder, removeTemporaryFolder } from "../../../base/runtime/temporaries.js";
 import { type Hierarchy, failedFor, tpmError } from "./tpm-failures.js";
 
 const TIMEOUT_MILLISECONDS = 60_000;
@@ -39,11 +40,11 @@ export class TpmSession {
     work: (session: TpmSession) => Promise<T>,
     signal?: AbortSignal,
   ): Promise<T> {
-    const folder = await mkdtemp(join(tmpdir(), "swarmkeep-tpm-"));
+    const folder = await makeTemporaryFolder(join(tmpdir(), "swarmkeep-tpm-"));
     try {
       return await work(new TpmSession(tcti, folder, signal));
     } finally {
-      await rm(folder, { recursive: true, force: true });
+      await removeTemporaryFolder(folder);
     }
   }
 
