@@ -1,10 +1,9 @@
 /**
  * Sends transactions from an account that several local processes share. Each process holds a lock until its
  * transaction is mined; otherwise two processes could choose the same nonce and replace each other's transactions.
+ * On a full disk a process sends without the lock, and takes another nonce if it loses one.
  */
-import { makeFolder } from "../base/runtime/atomic-file.js";
-import { SwarmkeepError } from "../base/runtime/errors.js";
-import { type Lock, waitForLock } from "../base/runtime/lock.js";
+import { lockIfPossible } from "../base/runtime/lock.js";
 import { type Call, type Receipt, type SenderOptions, TransactionSender } from "./sender.js";
 
 export interface SharedSenderOptions extends SenderOptions {
@@ -28,21 +27,11 @@ export class SharedSender extends TransactionSender {
   }
 
   override async send(call: Call): Promise<Receipt> {
-    const turn = await this.#turn(call.signal);
+    const turn = await lockIfPossible(this.#turns, this.#patienceMs, call.signal);
     try {
       return await super.send(call);
     } finally {
       await turn?.release();
-    }
-  }
-
-  async #turn(signal: AbortSignal | undefined): Promise<Lock | undefined> {
-    await makeFolder(this.#turns);
-    try {
-      return await waitForLock(this.#turns, this.#patienceMs, signal);
-    } catch (error) {
-      if (error instanceof SwarmkeepError && error.code === "folder-locked") return undefined;
-      throw error;
     }
   }
 }

@@ -1,8 +1,7 @@
 /** The steps that `revoke`, `hold` and `release` share. */
 import { delayObserver } from "../base/runtime/activity.js";
-import { makeFolder } from "../base/runtime/atomic-file.js";
-import { SwarmkeepError } from "../base/runtime/errors.js";
-import { lockHolder, waitForLock } from "../base/runtime/lock.js";
+import { SwarmkeepError, isUnwritable } from "../base/runtime/errors.js";
+import { lockHolder, lockIfPossible } from "../base/runtime/lock.js";
 import { FairQueue } from "../base/runtime/work-queue.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import type { RegistrarFolder } from "../fleet/registrar-folder.js";
@@ -27,10 +26,19 @@ type ChangeKind = "revocation" | "hold" | "release";
 
 interface Change<Kind> {
   readonly kind: Kind;
-  /** Who orders it, for the audit record. */
-  readonly author: string;
+  readonly author: Author;
   readonly runPart: PartRunner | undefined;
 }
+
+/** Who orders a change, for the audit record. */
+interface Author {
+  readonly name: string;
+  /** Set if the disk has refused a note with the name. */
+  isUnnoted: boolean;
+}
+
+const UNNOTED =
+  "the registrar's disk is full or read-only, so the audit record will name `registrar` as the author of this change";
 
 /** @throws SwarmkeepError `bad-number` */
 export function expectDeviceCount({ devices }: DevicesRequest): void {
@@ -45,17 +53,17 @@ export function changeListing<T extends object>(
   outer: RegistrarSession,
   kind: ChangeKind,
   request: DevicesRequest,
-  work: (connection: Connection, indexes: readonly number[], author: string) => Promise<T>,
+  work: (connection: Connection, indexes: readonly number[], author: Author) => Promise<T>,
 ): Promise<T & Pick<ChangeResult, "warnings">> {
   return outer.inSteps(async (session) => {
     expectDeviceCount(request);
     const { registrar } = session;
-    const author = authorOf(request);
+    const author = { name: authorOf(request), isUnnoted: false };
     const { indexes, warnings } = await findIndexes(registrar, request.devices, request);
-    const result = await queueOf(registrar).run(`${kind} ${author}`, () =>
+    const result = await queueOf(registrar).run(`${kind} ${author.name}`, () =>
       withLock(registrar, () => session.connected((connection) => work(connection, indexes, author))),
     );
-    return { ...result, warnings };
+    return { ...result, warnings: author.isUnnoted ? [...warnings, UNNOTED] : warnings };
   });
 }
 
@@ -77,9 +85,8 @@ function queueOf(registrar: RegistrarFolder): FairQueue {
 
 async function withLock<T>(registrar: RegistrarFolder, work: () => Promise<T>): Promise<T> {
   const folder = registrar.folder.file("locks", "revocations");
-  await makeFolder(folder);
   const warn = delayObserver();
-  const holder = warn && (await lockHolder(folder));
+  const holder = warn && (await lockHolder(folder).catch(() => undefined));
   if (holder !== undefined)
     warn?.(
       waitingFor(
@@ -87,9 +94,7 @@ async function withLock<T>(registrar: RegistrarFolder, work: () => Promise<T>): 
         `or in ${PATIENCE_MILLISECONDS / 1_000} s at the latest`,
       ),
     );
-  const lock = await waitForLock(folder, PATIENCE_MILLISECONDS).catch((error: unknown) => {
-    if (!(error instanceof SwarmkeepError && error.code === "folder-locked")) throw error;
-  });
+  const lock = await lockIfPossible(folder, PATIENCE_MILLISECONDS);
   try {
     return await work();
   } finally {
@@ -112,7 +117,11 @@ export async function inParts<T>(
   const done: T[] = [];
   for (const [i, devices] of parts.entries()) {
     const send = async (): Promise<T> => {
-      await noteOrder(registrar.folder, author, kind, devices, ledger);
+      await noteOrder(registrar.folder, author.name, kind, devices, ledger).catch((error: unknown) => {
+        // Shutting a device out cannot wait for space. Admitting it again can.
+        if (kind === "release" || !isUnwritable(error)) throw error;
+        author.isUnnoted = true;
+      });
       return work(devices);
     };
     done.push(await (runPart?.({ number: i + 1, parts: parts.length, devices }, send) ?? send()));

@@ -14,6 +14,7 @@ import {
   code,
   hold,
   list,
+  once,
   openRegistrar,
   provision,
   register,
@@ -35,6 +36,7 @@ import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { PASSPHRASE, expectSentence } from "../cli/command-line.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { revoke as revokeOnLedger } from "../contracts/move-fixture.js";
+import { withFullDisk } from "../device/full-disk.js";
 import { codeOf, errorOf } from "../errors.js";
 import { type ShardWorld, openShardWorld } from "../shards/client/registrar/shard-world.js";
 import { callerOf } from "./http/client.js";
@@ -281,6 +283,19 @@ describe("a registrar's operations", () => {
   it("holds a device while another process has the folder's turn", async () => {
     const { held } = await session.inTurn(() => hold(session, { devices: ["B-3"] }));
     expect(held).to.deep.equal([b.base + 3]);
+  });
+
+  it("a registrar holds devices on a full disk, also with an idempotency key, but releases none", async () => {
+    const { base } = await add("full", rowsOf("F"));
+    await withFullDisk(world.path, async () => {
+      const { code: exit, stderr } = await command("revoke --device F-1 --hold");
+      expect(exit, stderr).to.equal(0);
+      expect(stderr).to.contain("will name `registrar` as the author");
+      const { held, warnings } = await once(session, { caller: "full", key: "k" }, "hold", { devices: [base + 2] });
+      expect([held, warnings.length]).to.deep.equal([[base + 2], 2]);
+      expect(await codeOf(unpaid(() => release(session, { devices: ["F-1"] })))).to.equal("disk-full");
+    });
+    expect((await release(session, { devices: ["F-1", "F-2"] })).released).to.deep.equal([base + 1, base + 2]);
   });
 
   it("says that it waits for another change of holds, and then reads the state anew", async () => {

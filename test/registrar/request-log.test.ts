@@ -7,6 +7,7 @@ import { FakeClock, seconds } from "../../src/base/runtime/clock.js";
 import { LIGHT_KDF, type Sealer, openSealer } from "../../src/base/runtime/sealed-file.js";
 import { type Attempt, RequestLog } from "../../src/registrar/idempotency/request-log.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { withFullDisk } from "../device/full-disk.js";
 import { codeOf } from "../errors.js";
 
 const HOUR = 3_600_000;
@@ -44,6 +45,20 @@ describe("requests with an idempotency key", () => {
     expect(await open().once({ ...ID, key: "../l" }, again, act)).to.equal("secret 3");
     const changed = { a: 1, b: { content: Buffer.from("lost"), d: 2 } };
     expect(await codeOf(open().once(ID, changed, act))).to.equal("idempotency-key-reused");
+  });
+
+  it("only a request that may go unstored acts on a full disk, where stored answers still count", async () => {
+    const once = (key: string, unstored?: (answer: string) => string) =>
+      open().once({ ...ID, key }, 1, (attempt) => attempt.note(1).then(act), false, unstored);
+    const marked = (answer: string): string => `${answer}, unstored`;
+    expect(await once("before", marked)).to.equal("secret 1");
+    await withFullDisk(folder, async () => {
+      expect(await codeOf(once("new"))).to.equal("disk-full");
+      expect([await once("before", marked), await once("new", marked)]).to.deep.equal([
+        "secret 1",
+        "secret 2, unstored",
+      ]);
+    });
   });
 
   it("wait for the first call, in its process and in another one", async () => {

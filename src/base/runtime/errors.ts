@@ -1,4 +1,6 @@
 /** Errors of the operating system, and exit codes. */
+import { constants } from "node:os";
+
 import { type ErrorKind, SwarmkeepError } from "../statements/errors.js";
 import { isService } from "./service.js";
 
@@ -39,7 +41,15 @@ export function hasCode(error: unknown, code: string): error is SwarmkeepError {
 /** Returns the `code` of a Node error (`ENOENT`, `ECONNREFUSED`, ...), if it has one. */
 export function systemCode(error: unknown): string | undefined {
   if (!(error instanceof Error) || !("code" in error)) return undefined;
+  // libuv has no name for this error.
+  if ("errno" in error && error.errno === -constants.errno.EDQUOT) return "EDQUOT";
   return typeof error.code === "string" ? error.code : undefined;
+}
+
+/** Whether a write has failed for lack of blocks, inodes or quota, at a limit of size, or on a read-only file system. */
+export function isUnwritable(error: unknown): boolean {
+  const code = error instanceof SwarmkeepError ? error.details["system"] : systemCode(error);
+  return code === "ENOSPC" || code === "EDQUOT" || code === "EFBIG" || code === "EROFS";
 }
 
 const FILE_ERRORS: ReadonlyMap<string, { code: string; problem: string; advice: string }> = new Map([

@@ -9,14 +9,14 @@
  * file systems have no kernel locks.
  */
 import { randomBytes } from "node:crypto";
-import { link, readFile, readdir, rm, writeFile } from "node:fs/promises";
+import { link, readFile, readdir, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import * as v from "../encoding/schema.js";
-import { PRIVATE_FILE, writeAtomically } from "./atomic-file.js";
-import { SwarmkeepError, fileError, systemCode } from "./errors.js";
+import { PRIVATE_FILE, makeFolder, writeAtomically } from "./atomic-file.js";
+import { SwarmkeepError, fileError, hasCode, isUnwritable, systemCode } from "./errors.js";
 import { holdKernelLock, isKernelLockHeld } from "./kernel-lock.js";
 import { type ProcessIdentity, isInOtherContainer, isRunning, ownIdentity } from "./process-identity.js";
 import { retry } from "./retry.js";
@@ -74,6 +74,25 @@ const RETRY_MILLISECONDS = 25;
 /** Same as `takeLock`, but waits for a lock that is in use. @throws also if `signal` is aborted while it waits */
 export function waitForLock(folder: string, milliseconds: number, signal?: AbortSignal): Promise<Lock> {
   return whileLocked(() => takeLock(folder), milliseconds, signal);
+}
+
+/**
+ * Same as `waitForLock`, for work that neither a hung process nor a full disk may prevent. It creates the folder, returns
+ * undefined in those cases, and its `release` never fails.
+ */
+export async function lockIfPossible(
+  folder: string,
+  milliseconds: number,
+  signal?: AbortSignal,
+): Promise<Lock | undefined> {
+  try {
+    await makeFolder(folder);
+    const lock = await waitForLock(folder, milliseconds, signal);
+    return { release: () => lock.release().catch(() => undefined) };
+  } catch (error) {
+    if (hasCode(error, "folder-locked") || isUnwritable(error)) return undefined;
+    throw error;
+  }
 }
 
 /** Repeats `open` as long as it fails with `folder-locked`. @throws the last error of `open`; the signal's reason */
@@ -137,14 +156,16 @@ async function tryNumber(folder: string, number: number, own: ProcessIdentity): 
 /** Creates a claim and its content atomically. Returns false if the number is taken. */
 async function create(folder: string, path: string, claim: Claim): Promise<boolean> {
   const temporary = join(folder, `.lock.${bytesToHex(randomBytes(6))}.tmp`);
-  await writeFile(temporary, JSON.stringify(claim), { mode: PRIVATE_FILE, flag: "wx" });
   try {
-    await link(temporary, path);
-    return true;
-  } catch (error) {
-    // ENOENT also means a lost race: the winner may have cleaned up this temporary file.
-    if (systemCode(error) === "EEXIST" || systemCode(error) === "ENOENT") return false;
-    throw error;
+    await writeFile(temporary, JSON.stringify(claim), { mode: PRIVATE_FILE, flag: "wx" });
+    return await link(temporary, path).then(
+      () => true,
+      (error: unknown) => {
+        // ENOENT also means a lost race: the winner may have cleaned up this temporary file.
+        if (systemCode(error) === "EEXIST" || systemCode(error) === "ENOENT") return false;
+        throw error;
+      },
+    );
   } finally {
     await rm(temporary, { force: true });
   }
@@ -154,7 +175,11 @@ async function create(folder: string, path: string, claim: Claim): Promise<boole
 async function withdraw(path: string, claim: Claim): Promise<void> {
   const found = await readClaim(path);
   if (found?.pid !== claim.pid || found.kernelLock !== claim.kernelLock) return;
-  await writeAtomically(path, JSON.stringify({ ...claim, pid: 0 }));
+  await writeAtomically(path, JSON.stringify({ ...claim, pid: 0 })).catch(async (error: unknown) => {
+    if (!isUnwritable(error)) throw error;
+    // An empty claim is released too, and needs no space.
+    await truncate(path).catch(() => Promise.reject(error));
+  });
 }
 
 /**

@@ -2,7 +2,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import { type DestinationStream, type Logger, destination, pino } from "pino";
 
-import { SwarmkeepError } from "./errors.js";
+import { SwarmkeepError, isUnwritable, systemCode } from "./errors.js";
 import { pasteable } from "./service-role.js";
 
 export type { Logger } from "pino";
@@ -45,8 +45,15 @@ export function createLogger({ name, level, destination: target }: LogOptions): 
         log: (fields) => printable(fields, 0) as Record<string, unknown>,
       },
     },
-    target ?? destination(2),
+    target ?? standardError(),
   );
+}
+
+/** A log on a full disk must not end the process. Its lines are kept until there is room. */
+function standardError(): DestinationStream {
+  return destination(2).on("error", (error: unknown) => {
+    if (!isUnwritable(error) && systemCode(error) !== "EPIPE") throw error;
+  });
 }
 
 /** Discards all messages, for tests and libraries. */

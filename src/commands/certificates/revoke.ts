@@ -12,7 +12,7 @@ import { progressOf } from "../../terminal/progress.js";
 import { withSession } from "../shared/sessions.js";
 import { type Consent, YES } from "../shared/terminal.js";
 import { type FoundDevice, deviceInWords } from "../../fleet/answers/device-finder.js";
-import { DEVICE, confirmDevices, labelsOf, namedDevices } from "../fleet/named-devices.js";
+import { DEVICE, confirmDevices, labelsOf, namedDevices, warn } from "../fleet/named-devices.js";
 import { warnIfUnlisted } from "./unlisted-change.js";
 
 interface RevokeOptions extends Consent {
@@ -45,12 +45,15 @@ async function change(context: CommandContext, options: RevokeOptions): Promise<
     if (options.hold === true) {
       const result = await hold(session, request, runPart);
       printHolds(context, devices, result, { held: result.held });
+      for (const warning of result.warnings) warn(context, warning);
     } else if (options.release === true) {
       const result = await release(session, request, runPart);
       printHolds(context, devices, result, { released: result.released }, result.heldForAttestation);
     } else {
       await confirmDevices(context, "revoke permanently", devices, options);
-      printRevocation(context, devices, await revoke(session, { ...request, reason }, runPart));
+      const result = await revoke(session, { ...request, reason }, runPart);
+      printRevocation(context, devices, result);
+      for (const warning of result.warnings) warn(context, warning);
     }
     await warnIfUnlisted(context, session);
   });

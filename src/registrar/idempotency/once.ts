@@ -2,7 +2,7 @@
 import { systemClock } from "../../base/runtime/clock.js";
 import { blockTime } from "../../committee/client/ledger.js";
 import { REQUESTS_FOLDER, type RegistrarFolder } from "../../fleet/registrar-folder.js";
-import type { PartRunner } from "../operations/changes.js";
+import type { ChangeResult, PartRunner } from "../operations/changes.js";
 import { expectChoice } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
 import { CONTINUABLE } from "./continuing.js";
@@ -53,8 +53,15 @@ export function onceInParts<Name extends keyof WritingOperations>(
       { operation, request },
       (attempt) => act(session, request, attempt as never, runHold),
       operation === "revoke",
+      operation === "revoke" || operation === "hold" ? withUnstoredKey : undefined,
     );
   });
+}
+
+const UNSTORED = "the registrar's disk is full or read-only, so a repetition with this idempotency key acts again";
+
+function withUnstoredKey<Result>(result: Result): Result {
+  return { ...result, warnings: [...(result as ChangeResult).warnings, UNSTORED] };
 }
 
 function logOf(session: RegistrarSession): RequestLog {

@@ -15,7 +15,7 @@ import { join } from "node:path";
 
 import { makeFolder } from "../../base/runtime/atomic-file.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
-import { SwarmkeepError, fileError, systemCode } from "../../base/runtime/errors.js";
+import { SwarmkeepError, fileError, isUnwritable, systemCode } from "../../base/runtime/errors.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 
 /** Limits of idempotency keys. */
@@ -58,16 +58,17 @@ export class RequestFiles {
     this.#options = options;
   }
 
-  /** Creates and returns the folder of a caller. */
-  async folderOf(caller: string): Promise<string> {
-    const folder = join(this.#options.folder, nameOf(caller));
-    if (!existsSync(folder)) await makeFolder(folder);
-    return folder;
+  folderOf(caller: string): string {
+    return join(this.#options.folder, nameOf(caller));
   }
 
   /** Returns the file of a key, unless it is unknown or has expired. */
   async find(folder: string, key: string): Promise<string | undefined> {
-    await this.#admissions.run(() => this.#sweep());
+    await this.#admissions
+      .run(() => this.#sweep())
+      .catch((error: unknown) => {
+        if (!isUnwritable(error)) throw error;
+      });
     return (await hoursIn(folder)).map((hour) => fileOf(folder, hour, key)).find((path) => existsSync(path));
   }
 

@@ -8,7 +8,7 @@ import { basename, dirname } from "node:path";
 import { deserialize, serialize } from "node:v8";
 
 import { makeFolder, readLimited } from "../../base/runtime/atomic-file.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { SwarmkeepError, isUnwritable } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { type Lock, waitForLock } from "../../base/runtime/lock.js";
 import type { Sealer } from "../../base/runtime/sealed-file.js";
@@ -54,6 +54,7 @@ export class RequestLog {
    * repetition runs `act` again, with its note.
    * @param request plain data
    * @param isUrgent whether the request may use the keys that are reserved for revocations
+   * @param unstored lets the request act although the disk cannot be written, and adapts its answer then
    * @throws SwarmkeepError `bad-idempotency-key`, `idempotency-key-reused`, `too-many-idempotency-keys`,
    *   `folder-locked` if another process works for this caller for a minute, and the errors of `act`
    */
@@ -62,13 +63,16 @@ export class RequestLog {
     request: unknown,
     act: (attempt: Attempt<Note>) => Promise<Answer>,
     isUrgent = false,
+    unstored?: (answer: Answer) => Answer,
   ): Promise<Answer> {
     expectKey(id);
     const [name, fingerprint] = [`${id.key}\n${id.caller}`, fingerprintOf(request)];
     const running = this.#running.get(name);
     if (running !== undefined && running.fingerprint !== fingerprint) throw keyReused(id.key);
     if (running !== undefined) return running.answer as Promise<Answer>;
-    const answer = this.#withLock(id.caller, (folder) => this.#run(folder, id, fingerprint, act, isUrgent));
+    const answer = this.#withLock(id.caller, unstored !== undefined, (folder) =>
+      this.#run(folder, id, fingerprint, act, isUrgent, unstored),
+    );
     this.#running.set(name, { fingerprint, answer });
     return answer.finally(() => this.#running.delete(name));
   }
@@ -79,22 +83,26 @@ export class RequestLog {
     fingerprint: string,
     act: (attempt: Attempt<Note>) => Promise<Answer>,
     isUrgent: boolean,
+    unstored: ((answer: Answer) => Answer) | undefined,
   ): Promise<Answer> {
     const found = await this.#files.find(folder, id.key);
     const stored = found === undefined ? undefined : await this.#read(found);
     if (stored !== undefined && stored.fingerprint !== fingerprint) throw keyReused(id.key);
     if (stored !== undefined && "answer" in stored) return stored.answer as Answer;
-    const path = found ?? (await this.#files.admit(folder, id.key, isUrgent));
+    const onFailed = ignoringUnwritable(unstored !== undefined);
+    const path = found ?? (await this.#files.admit(folder, id.key, isUrgent).catch(onFailed));
+    const write = async (entry: Entry): Promise<true | undefined> =>
+      path === undefined ? undefined : this.#write(path, entry).then(() => true, onFailed);
     const note = async (value: Note): Promise<void> => {
       failpoint("idempotency.before-note");
-      await this.#write(path, { fingerprint, note: value });
+      await write({ fingerprint, note: value });
       failpoint("idempotency.after-note");
     };
     const answer = await act({ earlier: stored?.note as Note | undefined, note });
     failpoint("idempotency.before-answer");
-    await this.#write(path, { fingerprint, answer });
+    const isStored = await write({ fingerprint, answer });
     failpoint("idempotency.after-answer");
-    return answer;
+    return isStored || unstored === undefined ? answer : unstored(answer);
   }
 
   /** The seal authenticates the content, so it needs no schema. */
@@ -109,22 +117,30 @@ export class RequestLog {
   }
 
   /** Keeps other processes from running the same request. This process's requests of one caller share the lock. */
-  async #withLock<T>(caller: string, work: (folder: string) => Promise<T>): Promise<T> {
-    const folder = await this.#files.folderOf(caller);
-    const held = this.#locks.get(folder) ?? { lock: waitForLock(folder, LOCK_MILLISECONDS), users: 0 };
+  async #withLock<T>(caller: string, needsNoDisk: boolean, work: (folder: string) => Promise<T>): Promise<T> {
+    const folder = this.#files.folderOf(caller);
+    const take = (): Promise<Lock> => makeFolder(folder).then(() => waitForLock(folder, LOCK_MILLISECONDS));
+    const held = this.#locks.get(folder) ?? { lock: take(), users: 0 };
     this.#locks.set(folder, held);
     held.users++;
     let lock: Lock | undefined;
     try {
-      lock = await held.lock;
+      lock = await held.lock.catch(ignoringUnwritable(needsNoDisk));
       return await work(folder);
     } finally {
       if (--held.users === 0) {
         this.#locks.delete(folder);
-        await lock?.release();
+        await lock?.release().catch(ignoringUnwritable(true));
       }
     }
   }
+}
+
+function ignoringUnwritable(isIgnored: boolean): (error: unknown) => undefined {
+  return (error) => {
+    if (!isIgnored || !isUnwritable(error)) throw error;
+    return undefined;
+  };
 }
 
 /** Names caller and key, so that one request's file cannot stand in for another's. */

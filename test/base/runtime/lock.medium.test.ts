@@ -49,14 +49,23 @@ describe("the lock of a folder", () => {
   const claimOf = async (number: number) => JSON.parse(await readFile(join(folder, `lock.${number}`), "utf8"));
   const plant = (claim: object) => writeFile(join(folder, "lock.7"), JSON.stringify(claim));
 
+  const refuse = (name: "rename" | "truncate") =>
+    mock.method(fs.promises, name, () => Promise.reject(Object.assign(new Error(), { code: "ENOSPC" })));
+
+  it("a lock is released for other processes although no file can be written", async () => {
+    const lock = await takeLock(folder);
+    refuse("rename");
+    syncBuiltinESMExports();
+    await lock.release();
+    expect(await readFile(join(folder, "lock.1"), "utf8")).to.equal("");
+  });
+
   it("is taken again by a process that could not release it", async () => {
     const lock = await takeLock(folder);
-    const full = mock.method(fs.promises, "rename", () =>
-      Promise.reject(Object.assign(new Error(), { code: "ENOSPC" })),
-    );
+    const full = [refuse("rename"), refuse("truncate")];
     syncBuiltinESMExports();
     expect(await codeOf(lock.release())).to.equal("disk-full");
-    full.mock.restore();
+    for (const one of full) one.mock.restore();
     syncBuiltinESMExports();
     await (await takeLock(folder)).release();
   });
