@@ -53,9 +53,18 @@ const REFUSALS: ReadonlyMap<number, { code: string; message: string; advice: str
     408,
     { code: "timeout", message: "the request took too long to arrive", advice: "Check the connection, and try again." },
   ],
-  [413, { code: "body-too-large", message: "the body exceeds the limit of this path", advice: "Send a smaller body." }],
   [431, { code: "header-too-large", message: "the header is too large", advice: "Send fewer and shorter fields." }],
 ]);
+
+export function bodyTooLarge(limit: number): HttpError {
+  return new HttpError(`the body exceeds this path's limit of ${limit} bytes`, {
+    details: { limit },
+    status: 413,
+    kind: "usage",
+    code: "body-too-large",
+    advice: "Send a smaller body.",
+  });
+}
 
 function refusal(status: number, cause: unknown): HttpError {
   const known = REFUSALS.get(status) ?? REFUSALS.get(400);

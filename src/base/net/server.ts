@@ -37,7 +37,7 @@ import {
 } from "./plain-connections.js";
 import { readProxyHeaders } from "./proxy-protocol.js";
 import { type ServerCredentials, contextOptions } from "./server-credentials.js";
-import { CBOR_ERRORS, type ErrorFormat, answerBadRequest, listenError, typed } from "./server-errors.js";
+import { CBOR_ERRORS, type ErrorFormat, answerBadRequest, bodyTooLarge, listenError, typed } from "./server-errors.js";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "./server-limits.js";
 import { measuresOf } from "./server-measures.js";
 import { peerCertificate } from "./peer-certificate.js";
@@ -250,6 +250,8 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     genReqId: () => bytesToHex(randomBytes(8)),
     routerOptions: { maxParamLength: 100, querystringParser: (text) => Object.fromEntries(new URLSearchParams(text)) },
     clientErrorHandler: (error, socket) => answerBadRequest(error, socket),
+    // The router refuses a path that it cannot decode, or with too long a part, before any hook or handler.
+    frameworkErrors: (error, request, reply) => void answerError(error, request, reply as unknown as FastifyReply),
     // Supply stub schema compilers, or Fastify would load about 200 modules for its own.
     schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
     logger: false,
@@ -287,8 +289,9 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
       advice: "Check the path and the method in docs/protocol/http.md, section 1.",
     });
   });
-  app.setErrorHandler((raised, request, reply) => {
-    const error = typed(raised, options.explain);
+  function answerError(raised: unknown, request: FastifyRequest, reply: FastifyReply): unknown {
+    const isTooLarge = systemCode(raised) === "FST_ERR_CTP_BODY_TOO_LARGE";
+    const error = isTooLarge ? bodyTooLarge(request.routeOptions.bodyLimit) : typed(raised, options.explain);
     const status = statusOf(error);
     const fields = { request: request.id, route: request.routeOptions.url, address: request.ip, error };
     if (status >= 500 && error.kind === "internal" && raised !== DISCONNECTED) log.error(fields, "request failed");
@@ -306,7 +309,8 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     if (answer !== undefined)
       return send(reply.headers(answer.headers ?? {}).code(answer.status ?? status), answer.body, answer.type);
     return send(reply.code(status), encode(error), type);
-  });
+  }
+  app.setErrorHandler(answerError);
   app.addHook("onResponse", (request, reply, done) => {
     const milliseconds = reply.elapsedTime - (heldMilliseconds.get(request) ?? 0);
     measures.answered(request.routeOptions.url ?? "none", reply.statusCode, milliseconds / 1000);

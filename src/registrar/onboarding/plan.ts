@@ -115,7 +115,7 @@ function expectCount(count: number): void {
       `the list has more than ${ONBOARD_LIMITS.devices} devices, which is the limit for one call`,
       {
         kind: "usage",
-        code: "bad-number",
+        code: "too-many-devices",
         advice: "Split the list, and add each part to the same fleet. A list need not repeat the earlier devices.",
         details: { field: COUNT },
       },

@@ -142,7 +142,9 @@ describe("a validator's server", () => {
   it("refuses bodies that are too large, of another type, or endless", async () => {
     const { server, client } = await serve();
     const large = client().request({ method: "POST", path: "/v1/seen", body: new Uint8Array(16_385) });
-    expect(await errorOf(large)).to.include({ status: 413, code: "body-too-large" });
+    const refusal = await errorOf(large);
+    expect(refusal).to.include({ status: 413, code: "body-too-large" });
+    expect(refusal.message).to.contain("16384 bytes");
     const head = "POST /v1/seen HTTP/1.1\r\nhost: x\r\n";
     expect(
       await raw(server, `${head}content-type: application/json\r\ncontent-length: 2\r\nconnection: close\r\n\r\n{}`),
@@ -153,6 +155,14 @@ describe("a validator's server", () => {
     const endless = `${head}content-type: application/cbor\r\ntransfer-encoding: chunked\r\n\r\n${chunk.repeat(9)}`;
     expect(await raw(server, endless)).to.match(/^HTTP\/1\.1 413 /);
     expect((await client().request({ method: "GET", path: "/v1/seen" })).status).to.equal(200);
+  });
+
+  it("a server refuses a path that it cannot decode with its own form of errors", async () => {
+    const { client } = await serve();
+    for (const part of ["%zz", "9".repeat(101)])
+      expect((await errorOf(client().request({ method: "GET", path: `/v1/seen/${part}` }))).code).to.match(
+        /^(bad-request|not-found)$/,
+      );
   });
 
   it("names the supported methods of a path for any other one, whatever the body", async () => {

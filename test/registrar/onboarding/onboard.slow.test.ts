@@ -450,7 +450,8 @@ describe("adding devices with join tokens", () => {
       .and.to.contain("Give a new file with --out");
     await rm(out);
     const devices = Array.from({ length: 50_001 }, () => ({ serialNumber: "G-3" }));
-    expect((await errorOf(onboard(session, { name: "large", devices }))).advice).to.contain("Split the list");
+    const { code, advice } = await errorOf(onboard(session, { name: "large", devices }));
+    expect(`${code}: ${advice}`).to.contain("too-many-devices: Split the list");
     expect(await nonce()).to.equal(before);
   });
 
