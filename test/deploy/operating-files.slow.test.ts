@@ -97,7 +97,7 @@ describe("files for operators", () => {
     const folder = await scratchFolder();
     const [, line = ""] =
       /^ExecStart=(.*)/m.exec(read(systemd, "swarmkeep-reload@.service").replaceAll("\\\n", "")) ?? [];
-    const command = line.replaceAll("$$", "$").replaceAll("%i", "nginx").replaceAll("/var/lib/swarmkeep-tls", folder);
+    const command = line.replaceAll("$$", "$").replaceAll("%i", "haproxy").replaceAll("/var/lib/swarmkeep-tls", folder);
     // The first reload fails and the second succeeds, each with a change. The third ends with $LAST.
     const systemctl = `#!/bin/sh
       echo "$*" >> calls; count=$(wc -l < calls)
@@ -106,9 +106,9 @@ describe("files for operators", () => {
     writeFileSync(join(folder, "systemctl"), systemctl, { mode: 0o755 });
     for (const last of [0, 5]) {
       for (const name of ["calls", "updated"]) writeFileSync(join(folder, name), "");
-      const variables = [`PATH=${folder}:${process.env["PATH"]}`, `LAST=${last}`];
+      const variables = [`PATH=${folder}:${systemd}:${process.env["PATH"]}`, `LAST=${last}`];
       expect(await run("env", ["-C", folder, ...variables, "sh", "-c", command])).to.include({ code: last });
-      expect(read(folder, "calls")).to.equal("try-reload-or-restart nginx.service\n".repeat(3));
+      expect(read(folder, "calls")).to.equal("try-reload-or-restart haproxy.service\n".repeat(3));
     }
   });
 

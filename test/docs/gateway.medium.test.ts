@@ -205,8 +205,8 @@ withTool("nginx", "nginx", () =>
         expect(await answer("lamp", get(HOST, `X-Device: ${claim}`))).to.include("only the gateway sets");
     });
 
-    it("ends a revoked device's open connection, and the old worker, with the page's timeout", async () => {
-      await start({ main: /`(worker_shutdown_timeout) /.exec(PAGE_TEXT)?.[1] + " 100ms;" });
+    it("ends a revoked device's open connection, and the old worker, with the guide's timeout", async () => {
+      await start({ main: /`(worker_shutdown_timeout)`/.exec(GUIDE)?.[1] + " 100ms;" });
       const socket = ca.connect(port, "lamp").on("error", () => undefined);
       socket.resume().write(get(HOST).replace("/", "/open"));
       await once(service.server, "request");

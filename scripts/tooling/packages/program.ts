@@ -45,7 +45,8 @@ export function addFrame(root: string, name: ProgramPackage): void {
   const own = { name: manifest.name, version, license, type, debianPackage: name };
   write(join(root, HOME, "package.json"), `${JSON.stringify(own, undefined, 2)}\n`);
   addLauncher(root, "swarmkeep", "main");
-  copy(join(CHECKOUT, "deploy/systemd/swarmkeep-as"), join(root, "usr/sbin/swarmkeep-as"), 0o755);
+  for (const script of ["swarmkeep-as", "swarmkeep-reload"])
+    copy(join(CHECKOUT, "deploy/systemd", script), join(root, "usr/sbin", script), 0o755);
   for (const [path, text] of Object.entries(systemdFiles(name))) write(join(root, path), text);
   const share = join(root, "usr/share/swarmkeep");
   copyFolder(join(CHECKOUT, "deploy/systemd/drop-ins"), join(share, "drop-ins"));
