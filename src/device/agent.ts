@@ -51,7 +51,14 @@ import type { SealingShards } from "./sealing.js";
 import { damagedFile } from "./store.js";
 import { followReturn, hasDataAhead } from "./time-return.js";
 import { companyRenewalTime } from "./certificates/company-chain.js";
-import { deviceCredentials, followCompany, keepAuthority, namesIn, storedNames } from "./certificates/x509-files.js";
+import {
+  completeX509,
+  deviceCredentials,
+  followCompany,
+  keepAuthority,
+  namesIn,
+  storedNames,
+} from "./certificates/x509-files.js";
 import { OfferedNames, obtainWithOwnNames } from "./certificates/offered-names.js";
 import { DefaultIssuer } from "./certificates/default-issuer.js";
 import type { DeviceTwins } from "./certificates/device-twins.js";
@@ -126,6 +133,7 @@ export async function createAgent(options: AgentOptions): Promise<Agent> {
     offeredNames.hear(seat, answer);
   };
   const onUnstored = (error: unknown): void => onWarning?.(fileError(store.folder.path, error));
+  if (store.isShared !== true) await completeX509(store).catch(onUnstored);
   const mesh: Mesh = await Mesh.open({
     store,
     preSharedKey,

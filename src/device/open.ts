@@ -8,7 +8,7 @@ import { type Bls, nobleBls } from "../base/crypto/bls.js";
 import { createClient } from "../base/net/client.js";
 import { parseEndpoint } from "../base/net/endpoint.js";
 import { nativeSignatures } from "../base/runtime/device-signatures.js";
-import { SwarmkeepError } from "../base/runtime/errors.js";
+import { SwarmkeepError, hasCode, isUnwritable } from "../base/runtime/errors.js";
 import { type Agent, type AgentOptions, createAgent } from "./agent.js";
 import { decodeCertificate } from "../ca/core/certificate.js";
 import { completeProvisioning } from "../ca/client/provisioning/early-delivery.js";
@@ -190,8 +190,15 @@ export interface OpenedDevice {
   readonly agent: Agent;
   readonly keystore: SealedKeystore;
   readonly choices: MachineChoices;
+  /** Why the folder could not be locked, with `mayOnlyRead`. The agent must then obtain no certificate. */
+  readonly unwritable?: SwarmkeepError | undefined;
   /** Stores the given settings for evidence without a new certificate, or after one whose key has left the TPM. */
   readonly keepEvidence: () => Promise<void>;
+}
+
+export interface ChosenOptions extends OpenOptions, GivenChoices {
+  /** Opens a folder on a full or read-only disk without its lock, instead of failing. */
+  readonly mayOnlyRead?: boolean;
 }
 
 /**
@@ -201,11 +208,13 @@ export interface OpenedDevice {
 export async function openWithChoices(
   path: string,
   passphrase: string,
-  { evidence, tpm, discover, mirrors, onWarning, mayShare = false }: OpenOptions & GivenChoices,
+  { evidence, tpm, discover, mirrors, onWarning, mayShare = false, mayOnlyRead = false }: ChosenOptions,
   replaced: Partial<AgentOptions> = {},
 ): Promise<OpenedDevice> {
+  let unwritable: SwarmkeepError | undefined;
   const store = await openDeviceStore(path).catch((error: unknown) => {
-    if (!mayShare || !(error instanceof SwarmkeepError) || error.code !== "folder-locked") throw error;
+    if (mayOnlyRead && error instanceof SwarmkeepError && isUnwritable(error)) unwritable = error;
+    else if (!mayShare || !hasCode(error, "folder-locked")) throw error;
     return openDeviceStore(path, { isShared: true });
   });
   try {
@@ -222,7 +231,7 @@ export async function openWithChoices(
       const key = (await agent.certificate().catch(() => undefined))?.key;
       await choices.keepEvidence(async () => key !== undefined && isInTpm(store, key, choices));
     };
-    return { agent, keystore, choices, keepEvidence };
+    return { agent, keystore, choices, unwritable, keepEvidence };
   } catch (error) {
     await store.close();
     throw error;

@@ -34,6 +34,8 @@ export interface RunOptions extends TlsFolderOptions, IssuerFolders {
   readonly onCertified?: (certificate: Certificate) => void;
   /** Writes the voucher for this machine's custodian. Called whenever the device may have a new attestation record. */
   readonly vouch?: (() => Promise<void>) | undefined;
+  /** Whether the data folder is open without its lock, which a renewal needs. */
+  readonly isReadOnly?: boolean;
 }
 
 /**
@@ -50,7 +52,7 @@ export async function runOnce(options: RunOptions, signal: AbortSignal): Promise
   }
   let dissolution: SwarmkeepError | undefined;
   try {
-    const certificate = await agent.renewIfDue(signal);
+    const certificate = options.isReadOnly === true ? undefined : await agent.renewIfDue(signal);
     if (certificate !== undefined) options.onCertified?.(certificate);
   } catch (error) {
     if (signal.aborted || !(error instanceof SwarmkeepError) || (await agent.certificate()) === undefined) throw error;

@@ -35,6 +35,7 @@
  * commitments.cbor    commitments of members for the next certificate (ahead.ts)
  * default-issuer.txt  the default issuer of its fleet, if that has chosen one; certificates/device-twins.ts lists more files
  * x509-postponed.json  a request for X.509 that waits until the root has certified the group keys
+ * forms.json          the further files that `device run` writes to each output folder
  * latencies.json      response times of validators in milliseconds, by seat
  * certified.json      accounts of validators that have shown a certificate of the swarm: it is then always required
  * ```

@@ -41,6 +41,11 @@ export class HighMark {
     return this.#writes.run(() => this.#raise(to));
   }
 
+  /** Same as `raise`, for a process that must not write. */
+  raiseInMemory(to: number): void {
+    if (to > this.#value) this.#value = to;
+  }
+
   /** Returns to 0, also on disk. */
   reset(): Promise<void> {
     return this.#writes.run(async () => {
@@ -50,7 +55,7 @@ export class HighMark {
   }
 
   async #raise(to: number): Promise<void> {
-    if (to > this.#value) this.#value = to;
+    this.raiseInMemory(to);
     if (this.#value > this.#stored) await this.#write(this.#value);
   }
 

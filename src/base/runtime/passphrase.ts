@@ -164,6 +164,12 @@ export async function readPkcs12Password(sources: PassphraseSources = {}): Promi
   return usable(PKCS12_PASSWORD, (await readSecret(PKCS12_PASSWORD, sources)).meant);
 }
 
+/** Returns the file of that password which the environment names, or `fallback` if the environment gives no password. */
+export function pkcs12PasswordFileOr(fallback: string | undefined): string | undefined {
+  const { fileVariable, variable } = PKCS12_PASSWORD;
+  return process.env[fileVariable] || (process.env[variable] === undefined ? fallback : undefined);
+}
+
 /**
  * Reads the password of a TPM's hierarchy; undefined if none is given, since most TPMs have none.
  * @throws SwarmkeepError `tpm-password-exposed`, `tpm-password-empty`, `tpm-password-garbled`, and file errors

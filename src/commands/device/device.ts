@@ -2,7 +2,8 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
 import type { Certificate } from "../../ca/core/certificate.js";
-import { keepRunning } from "../../device/keep-running.js";
+import { keepRunning, untilWritable } from "../../device/keep-running.js";
+import type { OpenedDevice } from "../../device/open.js";
 import { runOnce } from "../../device/run-once.js";
 import { enrolmentAttribute, makeCertificateRequest } from "../../ca/core/x509/csr-proofs.js";
 import { pem } from "../../base/encoding/pem.js";
@@ -14,7 +15,7 @@ import type { TlsFolderEvent } from "../../device/tls/tls-folder.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { parseEndpoint } from "../../base/net/endpoint.js";
 import { writeOutput } from "../../base/runtime/output.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { SwarmkeepError, isUnwritable } from "../../base/runtime/errors.js";
 import { limitYoungGeneration } from "../../base/runtime/memory.js";
 import { checkedScope } from "../../base/runtime/option-values.js";
 import {
@@ -32,9 +33,10 @@ import { commandTrust, fingerprintOption, parseFingerprint, readObject } from ".
 import { onceRegistered, onceReleased, registerCertificateCommands, report } from "./certificates.js";
 import { interruptible, withDevice } from "./with-device.js";
 import { registerCoap } from "./coap.js";
-import { type FileOptions, fileSettings, withFileOptions } from "./file-options.js";
+import { type FileOptions, chooseForms, fileSettings, withFileOptions } from "./file-options.js";
 import { registerInit } from "./init.js";
 import { registerJoin } from "./join.js";
+import { keepForms, keptForms } from "./kept-forms.js";
 import {
   type AnnounceOptions,
   type DiscoverOptions,
@@ -235,13 +237,29 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
     };
   const folders = { folder, p256Folder, onEvent: eventsOf(folder), onP256Event: eventsOf(p256Folder ?? folder) };
   const onWarning = warningsOf(context);
-  const settings = await fileSettings(options);
+  const data = context.dataFolder("device");
+  const settings = fileSettings(options);
+  const formsOf = await chooseForms(options, await keptForms(data, folder), onWarning);
   checkIssuerFolders({ ...settings, ...folders });
   const besideNeighbours = neighbourService(context, options, !once);
-  const sources = { ...discoveryOf(options), mirrors: options.mirror };
-  await withDevice(context, sources, async ({ agent, keystore }, signal) => {
+  const sources = { ...discoveryOf(options), mirrors: options.mirror, mayOnlyRead: true };
+  /** Set when a data folder that could only be read has room again. */
+  let isReopened = false;
+  const work = async ({ agent, keystore, unwritable }: OpenedDevice, signal: AbortSignal): Promise<void> => {
+    const isNew = (await agent.certificate()) === undefined;
+    if (unwritable !== undefined && isNew) throw unwritable;
+    const { choice, ...forms } = await formsOf({ agent, keystore });
+    if (unwritable !== undefined) onWarning(withoutRenewal(unwritable));
+    else {
+      await keepForms(data, [folder, p256Folder ?? folder], choice).catch((error: unknown) => {
+        if (!isUnwritable(error)) throw error;
+        onWarning(asSwarmkeepError(error));
+      });
+    }
     const common = {
       ...settings,
+      ...forms,
+      isReadOnly: unwritable !== undefined,
       ...folders,
       agent,
       keystore,
@@ -250,28 +268,39 @@ async function runDevice(context: CommandContext, options: RunOptions): Promise<
       onWarning,
       vouch: vouching?.(keystore),
     };
-    const isNew = (await agent.certificate()) === undefined;
     const onCertified = (issued: Certificate): void => {
       // With `--json`, an already enrolled device skips this report, because scripts expect a single JSON object.
       if (isNew || context.globals.json !== true) report(context, issued);
     };
     if (once) return runOnce({ ...common, onCertified }, signal);
-    const data = context.dataFolder("device");
+    const ended = new AbortController();
+    const end = AbortSignal.any([signal, ended.signal]);
     const server =
       address && (await (await import("../../device/tls/file-metrics.js")).serveFileMetrics(common, address, data));
     try {
       const enrol = (): Promise<Certificate> => onceRegistered(() => agent.enrol({ signal }), signal);
       if (isNew) report(context, await onceReleased(enrol, failed, signal));
-      await besideNeighbours(agent, () =>
-        keepRunning({ ...common, onCertified: (issued) => report(context, issued) }, signal),
+      const running = besideNeighbours(agent, () =>
+        keepRunning({ ...common, onCertified: (issued) => report(context, issued) }, end),
       );
+      const stop = (): void => ended.abort();
+      await Promise.all([running.finally(stop), unwritable && untilWritable(data, end).finally(stop)]);
+      isReopened = unwritable !== undefined && !signal.aborted;
     } catch (error) {
       // An interruption is the normal end.
       if (!signal.aborted) throw error;
     } finally {
       await server?.close();
     }
-  });
+  };
+  do {
+    isReopened = false;
+    await withDevice(context, sources, work);
+  } while (isReopened);
+}
+
+function withoutRenewal({ message, kind, code, advice }: SwarmkeepError): SwarmkeepError {
+  return new SwarmkeepError(`${message}, so the agent writes its files, but renews nothing`, { kind, code, advice });
 }
 
 async function prove(context: CommandContext, options: ProveOptions, text?: string): Promise<void> {

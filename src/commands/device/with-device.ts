@@ -1,13 +1,12 @@
 /** Opens a device for the length of one command. */
-import type { GivenChoices } from "../../device/machine/machine-choices.js";
-import { type OpenOptions, type OpenedDevice, openWithChoices } from "../../device/open.js";
+import { type ChosenOptions, type OpenedDevice, openWithChoices } from "../../device/open.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { type CommandContext, warningsOf } from "../../terminal/command.js";
 
 /** Opens the device in the data folder, and ends `work` on an interruption. */
 export async function withDevice(
   context: CommandContext,
-  options: OpenOptions & GivenChoices,
+  options: ChosenOptions,
   work: (device: OpenedDevice, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
   const folder = context.dataFolder("device");

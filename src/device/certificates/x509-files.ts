@@ -76,6 +76,14 @@ export function keepX509(
   return inTurn(store, () => writeX509(store, certificate, trust));
 }
 
+/** Completes a `writeX509` that was killed between its two files. */
+export async function completeX509(store: DeviceStore): Promise<void> {
+  const [chain, own] = [await store.pemFile("chain"), await store.pemFile("certificate")];
+  const [leaf, known] = [chain && derOfPem(chain), own && derOfPem(own)];
+  if (leaf === undefined || (known !== undefined && equalBytes(leaf, known))) return;
+  if (isGood(() => decodeDeviceCertificate(leaf))) await store.savePemFile("certificate", pem("CERTIFICATE", leaf));
+}
+
 /**
  * Puts the stored certificate under the root of the stored bundle. A chain to the previous root stays during the overlap.
  * @returns false if the root has never changed, or if only a renewal helps, as after new group keys

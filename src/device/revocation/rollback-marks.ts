@@ -58,10 +58,14 @@ export class RollbackMarks {
   async keepCrl(list: Uint8Array, issued: number): Promise<boolean> {
     const heads = this.#heads;
     // Store the CRL before raising the mark. Otherwise a crash in between would make the stored CRL unusable.
-    const unstored = await this.#storeCrl(list).catch((error: unknown) => (this.#onUnstored(error), list));
+    const isGuest = this.#store.isShared === true;
+    const unstored = isGuest
+      ? list
+      : await this.#storeCrl(list).catch((error: unknown) => (this.#onUnstored(error), list));
     if (heads !== this.#heads) return false;
     this.#unstoredCrl = unstored ?? undefined;
-    await this.newestCrl.raise(issued).catch(this.#onUnstored);
+    if (isGuest) this.newestCrl.raiseInMemory(issued);
+    else await this.newestCrl.raise(issued).catch(this.#onUnstored);
     return true;
   }
 

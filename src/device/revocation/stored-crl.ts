@@ -12,7 +12,6 @@ import type { DataFolder } from "../../base/runtime/data-folder.js";
 import { editsBetween } from "../../ca/client/list-edits.js";
 import { applyListChanges, encodeListChanges, encodeStep, splitList } from "../../ca/core/x509/list-changes.js";
 import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../ca/core/x509/x509-crl.js";
-import type { DeviceStore } from "../store.js";
 
 /**
  * The whole list, and the layers above it. A layer has the end of the signature of the list below it, and the changes
@@ -35,11 +34,7 @@ export async function storedCrl(
 }
 
 /** Stores a verified CRL if it has changed. One atomic write replaces the previous list. */
-export async function keepCrl(
-  { folder, isShared }: Pick<DeviceStore, "folder" | "isShared">,
-  list: Uint8Array,
-): Promise<void> {
-  if (isShared === true) return;
+export async function keepCrl({ folder }: { readonly folder: Folder }, list: Uint8Array): Promise<void> {
   const [base, middle, top] = await readLevels(folder).catch(() => []);
   if (top !== undefined && Buffer.compare(top, list) === 0) return;
   const room = ROOM.part * list.length;

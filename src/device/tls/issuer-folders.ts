@@ -36,7 +36,7 @@ export function checkIssuerFolders({ folder, issuer, p256Folder }: IssuerFolders
 }
 
 /** Resolves the symbolic links in a path whose last parts may not exist yet. */
-function realPath(given: string): string {
+export function realPath(given: string): string {
   const path = resolve(given);
   try {
     return realpathSync.native(path);

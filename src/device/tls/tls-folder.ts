@@ -31,14 +31,15 @@ import {
   makeFolder,
   readIfPresent,
   syncFolder,
-  writeAtomically,
+  writeOutside,
 } from "../../base/runtime/atomic-file.js";
 import { accessOf, isKept } from "../../base/runtime/file-access.js";
 import { stampOf } from "../../base/runtime/file-stamp.js";
 import { type Clock, systemClock } from "../../base/runtime/clock.js";
-import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
+import { SwarmkeepError, fileError, isUnwritable } from "../../base/runtime/errors.js";
 import type { Agent } from "../agent.js";
 import type { SealedKeystore } from "../../ca/client/provisioning/keystore.js";
+import { eraseAtEnd, forgetTemporary } from "../../base/runtime/temporaries.js";
 import { runShell } from "../../base/runtime/shell.js";
 import { failureOf } from "../../base/runtime/programs.js";
 import {
@@ -56,7 +57,9 @@ import { whileInUse } from "../../base/runtime/windows-files.js";
 import { WorkQueue } from "../../base/runtime/work-queue.js";
 import { setAside } from "../../base/runtime/data-folder.js";
 import { hasDeviceExtension } from "../../ca/core/x509/x509-leaf.js";
-import { pem } from "../../base/encoding/pem.js";
+import { parsePem, pem } from "../../base/encoding/pem.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import { splitList } from "../../ca/core/x509/list-changes.js";
 import { isRetiredAuthority } from "../certificates/x509-files.js";
 import type { tss2Key } from "./tss2-key.js";
 import { HookRuns } from "./hook-runs.js";
@@ -176,7 +179,8 @@ export async function withdrawRetiredAnchor(options: TlsFolderOptions): Promise<
 }
 
 /**
- * Fetches the TLS material from the validators, and falls back to the stored material if they do not respond.
+ * Fetches the TLS material from the validators, and falls back to the stored material if they do not respond, or if
+ * the data folder cannot take what they have sent.
  * @param isRenewed see `materialWithoutCrl`
  */
 export async function newestMaterial(
@@ -190,11 +194,27 @@ export async function newestMaterial(
       ? materialWithoutCrl(options, signal, isRenewed)
       : partialTlsMaterial(options, signal));
   } catch (error) {
-    if (!(error instanceof SwarmkeepError) || error.kind !== "network") throw error;
+    if (!(error instanceof SwarmkeepError) || !(error.kind === "network" || isUnwritable(error))) throw error;
     const stored = await storedTlsMaterial(options).catch(() => Promise.reject(error));
     onOffline(error);
-    return stored;
+    return { ...stored, ...(await newerList(options, stored).catch(() => undefined)) };
   }
+}
+
+/** Returns the folder's list if it is later than the stored one, as after a run with a full data disk. */
+async function newerList(
+  { agent, folder, crl: keepsList }: TlsFolderOptions,
+  stored: PartialTlsMaterial,
+): Promise<Pick<PartialTlsMaterial, "crl" | "crlEnds"> | undefined> {
+  const read = async (name: TlsFileName): Promise<string> =>
+    Buffer.from((await readIfPresent(join(folder, name), MAXIMUM_FILE_LENGTH)) ?? []).toString();
+  if (keepsList === false || stored.crl === "" || (await read("ca.crt")) !== stored.ca) return undefined;
+  const crl = await read("crl.pem");
+  if (crl === stored.crl) return undefined;
+  const dateOf = (lists: string): number => splitList(parsePem(lists)[0]?.der as Uint8Array).issued;
+  const [issued, storedAt] = [dateOf(crl), dateOf(stored.crl)];
+  if (issued <= storedAt || issued > agent.now() + CLOCK_SKEW_SECONDS) return undefined;
+  return { crl, crlEnds: stored.crlEnds.map((end) => end + issued - storedAt) };
 }
 
 /**
@@ -460,8 +480,10 @@ async function replaceFiles(
   const staged = (name: TlsFileName): string => join(folder, `.${name}.next`);
   let path = folder;
   try {
-    for (const [name, content] of changes)
-      await writeAtomically(staged(name), content, access.get(name) ?? MODES[name]);
+    for (const [name, content] of changes) {
+      eraseAtEnd(staged(name));
+      await writeOutside(staged(name), content, access.get(name) ?? MODES[name]);
+    }
     // Delete obsolete files first: they can be recognised only from the old contents of the files being replaced.
     for (const name of obsolete) {
       path = join(folder, name);
@@ -480,6 +502,8 @@ async function replaceFiles(
   } catch (error) {
     await Promise.allSettled([...changes.keys()].map((name) => rm(staged(name), { force: true })));
     throw error instanceof SwarmkeepError ? error : fileError(path, error);
+  } finally {
+    for (const name of changes.keys()) forgetTemporary(staged(name));
   }
 }
 

@@ -134,7 +134,7 @@ describe("waiting for a change of the revocation list", () => {
   });
 
   it("checks at the interval that the user has given, without waiting", async () => {
-    await all.run(await fileSettings({ interval: "1m" }));
+    await all.run(fileSettings({ interval: "1m" }));
     await all.pass(120, 30);
     expect(requests()).to.deep.equal([0, 3]);
   });

@@ -39,7 +39,7 @@ describe("following the revocation list by role", () => {
     if (budget > 0) all.lifetimeSeconds = withOutageBudget(PUBLIC_PARAMETERS, budget).headLifetimeSeconds;
     all.setProfile(profile);
     await all.publish();
-    await all.run({ ...(await fileSettings(flags)), hook });
+    await all.run({ ...fileSettings(flags), hook });
     await all.pass(1);
     requests();
   }
