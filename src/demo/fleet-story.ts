@@ -47,7 +47,7 @@ export const FLEET_POLICY: FleetPolicy = {
   // Each demo run uses several certificates per device, and there may be several runs in one period.
   quota: 16,
   joinMethods: Object.values(JOIN_METHOD_BITS).reduce((all, bit) => all | bit, 0),
-  graceSeconds: DAY,
+  graceSeconds: 366 * DAY,
 };
 /** The remaining validity that a certificate needs to last through a demo run. */
 const SHOWN_SECONDS = 1_800;

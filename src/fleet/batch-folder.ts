@@ -75,6 +75,10 @@ export interface BatchFacts {
   readonly deliveries: number;
   /** Set if all its keys came from the factory's list, so that they may have factory certificates. */
   readonly hasFactoryKeys?: true;
+  /** Set if its list had certificates, with which the devices can enrol by EST. */
+  readonly hasCertificates?: true;
+  /** Set while it has generated private keys that are erased once their devices have them. Batches before 0.8.0 keep theirs. */
+  readonly erasesKeys?: true;
   /** The fleet for which the operation `add` has made the batch. That operation registers or removes it by itself. */
   readonly lineFleet?: number;
   /** The name of the fleet for which the operation `onboard` has made the batch. */
@@ -326,6 +330,8 @@ const FACTS = v.looseObject({
   tlsOnlyKeys: v.exactOptional(v.integer(MAXIMUM_BATCH)),
   deliveries: v.integer(MAXIMUM_BATCH),
   hasFactoryKeys: v.exactOptional(v.literal(true)),
+  hasCertificates: v.exactOptional(v.literal(true)),
+  erasesKeys: v.exactOptional(v.literal(true)),
   lineFleet: v.exactOptional(v.count),
   fleetName: v.exactOptional(v.string()),
   profile: v.exactOptional(v.looseObject({})),

@@ -6,7 +6,7 @@ import { eraseTemporary, writeAtomically } from "../base/runtime/atomic-file.js"
 import { fileError } from "../base/runtime/errors.js";
 import { inParallel } from "../base/runtime/in-parallel.js";
 import { IDENTITY_FILE, PRE_SHARED_KEY_FILE } from "../ca/client/provisioning/keystore.js";
-import { type BatchFolder, deliveredPositions, deliveryPath } from "./batch-folder.js";
+import { type BatchFolder, deliveredPositions, deliveryPath, openBatchFolder } from "./batch-folder.js";
 
 /** An empty file in a delivery whose secret was erased. Without it, the device would seem to have made its own key. */
 export const ERASED_FILE = "key-erased";
@@ -42,4 +42,21 @@ export async function eraseKeys(keys: readonly DeliveredKey[]): Promise<void> {
       throw fileError(fileOf(key), error);
     });
   });
+}
+
+/**
+ * Erases the private keys that a batch has only until its devices have them, in a folder turn. It spares the keys of a
+ * batch without `erasesKeys`, and pre-shared keys.
+ * @param served the indexes of the devices that need no delivery any more; by default all
+ * @returns the number of erased keys
+ */
+export async function eraseHandedOver(path: string, served?: ReadonlySet<number>): Promise<number> {
+  const batch = await openBatchFolder(path);
+  const { erasesKeys, ...facts } = batch.facts;
+  if (erasesKeys !== true) return 0;
+  const keys = (await keptKeys(batch)).filter(({ isPreShared }) => !isPreShared);
+  const due = keys.filter(({ index }) => served?.has(index) ?? true);
+  await eraseKeys(due);
+  if (due.length === keys.length) await batch.save(facts);
+  return due.length;
 }

@@ -70,7 +70,15 @@ export interface BatchOptions
   extends
     Pick<
       BatchFacts,
-      "lastingNames" | "firstBoot" | "lineFleet" | "fleetName" | "profile" | "mark" | "replaces" | "isSpare"
+      | "lastingNames"
+      | "firstBoot"
+      | "lineFleet"
+      | "fleetName"
+      | "profile"
+      | "mark"
+      | "replaces"
+      | "isSpare"
+      | "hasCertificates"
     >,
     DeliveredTrust {
   readonly mesh: MeshFile;
@@ -139,6 +147,8 @@ export async function provisionBatch(path: string, order: BatchOptions): Promise
     ...(order.lastingNames && { lastingNames: order.lastingNames }),
     deliveries: order.deliveries ?? (count <= MAXIMUM_DELIVERIES && made.tlsOnlyKeys === 0 ? count : 0),
     ...(order.firstBoot === undefined && order.lots.every((lot) => "publicKeys" in lot) && { hasFactoryKeys: true }),
+    ...(order.hasCertificates && { hasCertificates: true }),
+    ...(made.privateKeys.size > 0 && { erasesKeys: true }),
     ...(order.firstBoot && { firstBoot: order.firstBoot, deliveries: 0 }),
     ...(order.lineFleet !== undefined && { lineFleet: order.lineFleet }),
     ...(order.fleetName !== undefined && { fleetName: order.fleetName }),

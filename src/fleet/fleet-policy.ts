@@ -82,13 +82,23 @@ export async function expectX509BeforeRegistration(ledger: MeshLedger, policy: F
 export const permitsCsr = ({ joinMethods }: Pick<FleetPolicy, "joinMethods">): boolean =>
   (joinMethods & JOIN_METHOD.csr) !== 0;
 
+/** Whether some devices of a batch can enrol only with PKCS#10 requests. */
+const requiresCsr = async (batch: BatchFolder): Promise<boolean> =>
+  batch.facts.tlsOnlyKeys !== undefined || (await positionsJoiningBy(batch, JOIN_METHOD.csr)).length > 0;
+
+/** Whether a batch is meant for such requests: also a factory certificate by EST, and a pre-shared key by CoAP, sends one. */
+export const needsCsr = async (batch: BatchFolder): Promise<boolean> =>
+  batch.facts.hasCertificates === true ||
+  (await requiresCsr(batch)) ||
+  (await positionsJoiningBy(batch, JOIN_METHOD.preSharedKey)).length > 0;
+
 /** @param what a plural noun for the message @throws SwarmkeepError `join-method` */
 export function expectCsrPermitted(policy: FleetPolicy, what: string): void {
   if (permitsCsr(policy)) return;
   throw refused(
     "join-method",
     `${what} need the join method csr, which the fleet's policy leaves out`,
-    "Use a fleet that is registered without --no-csr.",
+    "A fleet's policy cannot be changed. Put these devices into a new fleet: `swarmkeep fleet register BATCH --csr`.",
   );
 }
 
@@ -97,8 +107,7 @@ export function expectCsrPermitted(policy: FleetPolicy, what: string): void {
  * @throws SwarmkeepError `join-method`, `lifetime-too-short`, `scope-not-allowed`
  */
 export async function expectBatchFits(batch: BatchFolder, policy: FleetPolicy): Promise<void> {
-  if (batch.facts.tlsOnlyKeys !== undefined || (await positionsJoiningBy(batch, JOIN_METHOD.csr)).length > 0)
-    expectCsrPermitted(policy, "devices of this batch");
+  if (await requiresCsr(batch)) expectCsrPermitted(policy, "devices of this batch");
   expectTermsFit(batch.facts, policy);
 }
 

@@ -23,7 +23,7 @@ import type { DeployModule } from "../committee/client/module-deployer.js";
 import { type ExplorerAddress, linkTo } from "./explorer-links.js";
 import { explorerAddress } from "./explorer-process.js";
 import { nothingRunning, untilRead } from "./local-mesh.js";
-import { deliveryOf, provisionOne } from "./new-device.js";
+import { deliveryOf, eraseCopy, provisionOne } from "./new-device.js";
 import { awaitCommitteeAfter } from "./next-committee.js";
 import { firstGranted, foundingWords, isBelowWholeGrant, ownScope } from "./own-scopes.js";
 import { programWords } from "./program-words.js";
@@ -234,6 +234,7 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
       const path = join(root, "devices", name);
       const device = commandsOn(path);
       await perform(device, deviceCommands, ["init", await deliveryOf(registrar, name)]);
+      await eraseCopy(registrar, name);
       return { index: Number(base), fleet: Number(fleet), folder: path, passphrase: await device.passphrase(path) };
     },
     async addFleet(name, names, options) {

@@ -18,6 +18,7 @@ import { provisioningContext } from "../registrar/batches.js";
 import { JOIN_METHOD_BITS } from "../ca/client/provisioning/provisioning.js";
 import { type AcmeCredential, makeAcmeCredential } from "../fleet/acme-credential.js";
 import { type BatchFolder, openBatchFolder } from "../fleet/batch-folder.js";
+import { eraseHandedOver } from "../fleet/delivered-keys.js";
 import { provisionBatch, rebaseBatch } from "../fleet/factory.js";
 import { grantInForce, grantsAndFleets } from "../fleet/grants.js";
 import { nextBase, registerFleet } from "../fleet/registrar.js";
@@ -38,7 +39,7 @@ const DAY = 86_400;
 /** Number of devices in the server fleet. Each ACME credential uses the certificate quota of one device. */
 const SERVERS = 64;
 /** The quota is the highest that the revocation list supports for certificates of a day, with periods of an hour. */
-const TERMS = { quota: 8, graceSeconds: DAY, joinMethods: JOIN_METHOD_BITS["identity-key"] };
+const TERMS = { quota: 8, graceSeconds: 366 * DAY, joinMethods: JOIN_METHOD_BITS["identity-key"] };
 const CREDENTIAL_SECONDS = { lifetime: 365 * DAY, leastLeft: 30 * DAY } as const;
 /** Errors that must not abort the start, because fixing them requires a running mesh. */
 const GRANT_ERRORS: readonly string[] = ["no-grant", "grant-used-up", "grant-cancelled", "scope-overlap"];
@@ -127,6 +128,8 @@ export async function serversOf(
           deviceCost: LIGHT_KDF,
           deliveries: 0,
         });
+  // Servers enrol with ACME credentials, so nobody needs these keys.
+  await eraseHandedOver(path);
   if (made.facts.registered !== undefined) {
     // The fleet is missing on the ledger while a move to new contracts is incomplete.
     const fleet = (await grantsAndFleets(ledger)).fleets.get(BigInt(made.facts.registered.fleetId));

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 
 import { hasDataFolder } from "../base/runtime/data-folder.js";
-import { SwarmkeepError } from "../base/runtime/errors.js";
+import { SwarmkeepError, hasCode } from "../base/runtime/errors.js";
 import { checkedScope } from "../base/runtime/option-values.js";
 import { register as deviceCommands } from "../commands/device/device.js";
 import { batchPath } from "../registrar/batches.js";
@@ -22,7 +22,8 @@ import {
 } from "../terminal/contexts.js";
 import { progressOf } from "../terminal/progress.js";
 import { fleetNumber } from "../commands/shared/fleet-option.js";
-import { withSharedRegistrar } from "../commands/shared/sessions.js";
+import { withSession, withSharedRegistrar } from "../commands/shared/sessions.js";
+import { eraseHandedOver } from "../fleet/delivered-keys.js";
 import { expectUndissolved } from "../committee/client/key-standing.js";
 import { withLedger } from "../committee/client/ledger.js";
 import { programWords } from "./program-words.js";
@@ -81,10 +82,12 @@ export async function newDevice(
   });
   const certificate = await progress.step("enroll", async () => {
     await perform(device, deviceCommands, ["init", delivery]).catch(async (error: unknown) => {
-      if (!(error instanceof SwarmkeepError) || error.code !== "device-exists") throw error;
+      if (!hasCode(error, "device-exists") && !hasCode(error, "key-missing")) throw error;
+      if (!(await hasDataFolder(folder))) throw taken(`the key of ${name} has gone to another folder`);
       const { provisioning } = await readDeviceFiles(folder);
       if (!isSameDevice(provisioning, await readProvisioning(join(delivery, "provisioning.json")))) throw error;
     });
+    await eraseCopy(registrar, batch);
     const { passphraseFile = named.passphraseFile } = globals;
     await writeContext({ name, folder, mesh: named.mesh, passphraseFile: passphraseFile && resolve(passphraseFile) });
     return { detail: `in ${folder}`, value: await perform(device, deviceCommands, ["enroll"]) };
@@ -98,6 +101,11 @@ export async function newDevice(
 /** Creates a batch of one device. */
 export async function provisionOne(registrar: CommandContext, batch: string, scope: string): Promise<void> {
   await perform(registrar, fleetCommands, ["provision", batch, "--identity-keys", "1", "--scope", scope]);
+}
+
+/** Erases the registrar's copy of the key of such a batch, once the device's folder has the key. */
+export async function eraseCopy(registrar: CommandContext, batch: string): Promise<void> {
+  await withSession(registrar, (session) => session.inTurn(() => eraseHandedOver(batchPath(session.registrar, batch))));
 }
 
 /** Returns the folder with the delivery of a batch's first device. */

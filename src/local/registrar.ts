@@ -6,14 +6,11 @@ import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
 import { visibleText } from "../base/statements/text.js";
-import { type KeyEvent, keepKeys, textOf, uncheckedEvent } from "../fleet/channel-keys/service.js";
+import { type KeyEvent, ROUND_SECONDS, keepKeys, textOf, uncheckedEvent } from "../fleet/channel-keys/service.js";
 import { grantsAndFleets, takeFleet } from "../fleet/grants.js";
-import {
-  type RegistrarFolder,
-  createRegistrarFolder,
-  openRegistrarFolder,
-  openSharedRegistrar,
-} from "../fleet/registrar-folder.js";
+import { type RegistrarFolder, createRegistrarFolder, openRegistrarFolder } from "../fleet/registrar-folder.js";
+import { openRegistrar } from "../registrar/session.js";
+import { Upkeep, upkeepText } from "../registrar/upkeep.js";
 import type { Progress } from "../terminal/progress.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
 import { type MeshLedger, blockTime, withSender } from "../committee/client/ledger.js";
@@ -46,18 +43,23 @@ export async function grantRegistrar(
 }
 
 /**
- * Keeps validators supplied with the devices' channel keys until the mesh stops, as `fleet run` does. Does not hold the
- * registrar folder's lock.
+ * Sends channel keys, tightens fleets and erases delivered keys until the mesh stops, as `fleet run` does. Holds the
+ * registrar folder's lock only while it erases.
  */
-export async function keepChannelKeys({ workspace, running }: LocalMesh, progress: Progress): Promise<void> {
+export async function runRegistrar({ workspace, running }: LocalMesh, progress: Progress): Promise<void> {
   const [path, { passphrase }] = [workspace.folder.file("registrar"), workspace];
-  const onEvent = (event: KeyEvent): void => progress.say(`Registrar: ${visibleText(textOf(event))}`);
+  const say = (text: string): void => progress.say(`Registrar: ${visibleText(text)}`);
+  const onEvent = (event: KeyEvent): void => say(textOf(event));
   try {
     if (!(await hasDataFolder(path))) return;
-    const registrar = await openSharedRegistrar(path, passphrase);
-    await keepKeys(registrar, { passphrases: [passphrase], onEvent }, running.stop.signal).finally(() =>
-      registrar.close(),
-    );
+    const [session, ended] = [await openRegistrar(path, passphrase), new AbortController()];
+    const signal = AbortSignal.any([running.stop.signal, ended.signal]);
+    const upkeep = new Upkeep(session, (event) => say(upkeepText(event))).run(ROUND_SECONDS, signal);
+    await keepKeys(session.registrar, { passphrases: [passphrase], onEvent }, signal).finally(async () => {
+      ended.abort();
+      await upkeep;
+      await session.close();
+    });
   } catch (error) {
     onEvent(uncheckedEvent(error));
   }

@@ -27,7 +27,7 @@ import { LOCALHOST } from "./validator-folders.js";
 import { provideOwnNames, provideDeviceNames } from "./own-names.js";
 import { grantsOf } from "../committee/client/mesh-state.js";
 import { announceReady } from "./ready-file.js";
-import { grantRegistrar, keepChannelKeys } from "./registrar.js";
+import { grantRegistrar, runRegistrar } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
 import { expectAllHere, reportSpread } from "./spread-mesh.js";
 import { reportReady } from "./up-report.js";
@@ -257,7 +257,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       else if (local.elsewhere.length > 0) reportSpread(context, local);
       else reportReady(context, local, next, custody, acme, contextName);
       void keepRenewing(local, progress, { scopes, hasAcme: acme !== undefined });
-      void keepChannelKeys(local, progress);
+      void runRegistrar(local, progress);
     },
   });
 }

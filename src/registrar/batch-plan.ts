@@ -34,7 +34,7 @@ import type { RegistrarSession } from "./session.js";
 export const ANY_KEY_WARNING =
   "with --first-boot est, a code enrols any key: the validator that a device contacts, or another that sees the request, could enrol its own key instead. --first-boot agent prevents that";
 
-type Devices = Pick<BatchOptions, "lots" | "inventory" | "formerMarks">;
+type Devices = Pick<BatchOptions, "lots" | "inventory" | "formerMarks" | "firstBoot" | "hasCertificates">;
 type RowSelection = Pick<ListOptions, "admits" | "passesRounded">;
 type PlanRequest = ProvisionRequest & { readonly isDryRun?: boolean | undefined };
 
@@ -45,15 +45,7 @@ export interface BatchPlan {
   readonly order: Devices &
     Pick<
       BatchOptions,
-      | "firstBoot"
-      | "lastingNames"
-      | "deviceClass"
-      | "scope"
-      | "replaces"
-      | "mark"
-      | "fleetName"
-      | "profile"
-      | "deliveries"
+      "lastingNames" | "deviceClass" | "scope" | "replaces" | "mark" | "fleetName" | "profile" | "deliveries"
     > &
     Pick<ProvisionRequest, "lifetimeSeconds">;
   /** How `inventory` was read. */
@@ -75,8 +67,8 @@ export async function planBatch(request: PlanRequest, folder?: string, selection
     deviceClass: expectWhole(request.deviceClass ?? 0, "deviceClass", 0xff),
     ...(lifetimeSeconds !== undefined && { lifetimeSeconds: expectLifetime(lifetimeSeconds, "lifetimeSeconds") }),
     scope: checkedScope(request.scope),
-    ...(firstBoot !== undefined && { firstBoot: expectChoice(firstBoot, "firstBoot", FIRST_BOOT_CLIENTS) }),
   };
+  if (firstBoot !== undefined) expectChoice(firstBoot, "firstBoot", FIRST_BOOT_CLIENTS);
   expectName(name);
   if (lastingNames !== undefined) expectLastingNames(lastingNames);
   const keyType = KEY_TYPE[expectChoice(request.keyType ?? "ed25519", "keyType", ["ed25519", "p256"])];
@@ -211,18 +203,20 @@ async function devicesOf(
     throw conflict("join and firstBoot exclude each other", "Leave out one of them.");
   if (join !== undefined) expectChoice(join, "join", Object.keys(JOIN_METHOD_BITS) as JoinMethod[]);
   const listOptions = { columns: request.columns, sheet: request.sheet, encoding: request.encoding, ...reading };
-  const listedLot = (keys: PackedKeys, count: number): DeviceLot =>
-    firstBoot === undefined
-      ? lotOf(keys, count, join ?? "identity-key", keyType)
-      : firstBootLot(keys, count, firstBoot);
+  const listed = (keys: PackedKeys, count: number, hasCertificates: boolean): Devices => {
+    // The registrar generates keys only if a join method asks for that.
+    const client = firstBoot ?? (keys.length === 0 && join === undefined ? "agent" : undefined);
+    if (client !== undefined) return { lots: [firstBootLot(keys, count, client)], firstBoot: client };
+    return { lots: [lotOf(keys, count, join ?? "identity-key", keyType)], ...(hasCertificates && { hasCertificates }) };
+  };
   if (inventory !== undefined) {
     const list = await importInventory(inventory, { ...listOptions, formerCa: await formerCaOf(request, folder) });
-    const lots = [listedLot(list.keys, list.reading.devices)];
-    return { lots, inventory: list.inventory, formerMarks: list.movingIn?.marks, list };
+    const made = listed(list.keys, list.reading.devices, list.reading.keys.certificate !== undefined);
+    return { ...made, inventory: list.inventory, formerMarks: list.movingIn?.marks, list };
   }
   if (devices !== undefined && request.columns === undefined) {
     const rows = importRows(devices);
-    return { lots: [listedLot(rows.keys, devices.length)], inventory: rows.inventory };
+    return { ...listed(rows.keys, devices.length, rows.hasCertificates), inventory: rows.inventory };
   }
   if (firstBoot !== undefined)
     throw conflict("--first-boot needs --inventory", "Give the list of serial numbers with --inventory.");

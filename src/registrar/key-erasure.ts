@@ -1,7 +1,7 @@
-/** Decides which delivered secrets `swarmkeep fleet erase-keys` may erase. */
+/** Decides which delivered secrets the daemon and `swarmkeep fleet erase-keys` may erase. */
 import { join } from "node:path";
 
-import { DEVICE_STATES, type FleetAnswers } from "../fleet/answers/answers.js";
+import { DEVICE_STATES, type DeviceStatus, type FleetAnswers } from "../fleet/answers/answers.js";
 import { batchNames, openBatchFolder } from "../fleet/batch-folder.js";
 import { type DeliveredKey, keptKeys } from "../fleet/delivered-keys.js";
 
@@ -25,17 +25,26 @@ export interface ErasurePlan {
 /** Without `unknown`, a list fails if the record is unavailable. */
 const KNOWN_STATES = DEVICE_STATES.filter((state) => state !== "unknown");
 
+/** An ACME client needs no delivery, so its certificate does not show that one has arrived. */
+const isServed = ({ state, certificate }: DeviceStatus): boolean =>
+  state === "revoked" || (certificate !== null && certificate.kind !== "acme");
+
+/** Returns the devices of one registered batch that no longer wait for their delivery. It reads only their record. */
+export async function servedIn(answers: FleetAnswers, batch: string, count: number): Promise<ReadonlySet<number>> {
+  const served = new Set<number>();
+  for await (const device of answers.firstDevices({ batch, states: KNOWN_STATES }, count))
+    if (isServed(device)) served.add(device.index);
+  return served;
+}
+
 /**
  * Returns the devices that no longer wait for their delivery, by batch. A batch that is not registered can have the
  * same indexes as another.
  */
 export async function servedDevices(answers: FleetAnswers): Promise<ReadonlyMap<string | null, ReadonlySet<number>>> {
   const served = new Map<string | null, Set<number>>();
-  for await (const { batch, index, state, certificate } of answers.devices({ states: KNOWN_STATES })) {
-    // An ACME client needs no delivery, so its certificate does not show that one has arrived.
-    if (state === "revoked" || (certificate !== null && certificate.kind !== "acme"))
-      served.set(batch, (served.get(batch) ?? new Set()).add(index));
-  }
+  for await (const device of answers.devices({ states: KNOWN_STATES }))
+    if (isServed(device)) served.set(device.batch, (served.get(device.batch) ?? new Set()).add(device.index));
   return served;
 }
 

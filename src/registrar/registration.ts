@@ -12,6 +12,7 @@ import {
   expectBatchFits,
   expectX509,
   expectX509BeforeRegistration,
+  needsCsr,
   permitsCsr,
   policyOf,
 } from "../fleet/fleet-policy.js";
@@ -32,7 +33,6 @@ import { settingWarnings, settingsContext } from "./settings.js";
 import { DEFAULT_QUOTA, shortfallOf } from "../ca/core/outage-budget.js";
 import { survivedSeconds } from "../base/statements/mesh-times.js";
 
-const DAY = 86_400;
 /** The largest batch whose factory keys are sent automatically. Larger batches take minutes, and much validator memory. */
 const LARGEST_UNASKED = 50_000;
 
@@ -64,27 +64,28 @@ export function termsOf(terms: FleetTerms): FleetTerms {
 export async function foundFleet(step: RegistrationStep, terms: FleetTerms): Promise<Outcome> {
   const { turn, connection, name, batch, known } = step;
   const { ledger } = connection;
-  const { scope, lifetimeSeconds, firstBoot } = batch.facts;
+  const { scope, lifetimeSeconds } = batch.facts;
+  const csr = terms.csr ?? (await needsCsr(batch));
   const policy: FleetPolicy = {
     quota: terms.quota ?? DEFAULT_QUOTA,
     joinMethods: Object.values(JOIN_METHOD_BITS)
-      .filter((bit) => terms.csr !== false || bit !== JOIN_METHOD_BITS.csr)
+      .filter((bit) => csr || bit !== JOIN_METHOD_BITS.csr)
       .reduce((all, bit) => all | bit, 0),
-    // Default to the longest grace, because first-boot devices have no manifest key with which to enrol again.
-    graceSeconds: terms.graceSeconds ?? (firstBoot === "agent" ? LIFETIMES.maximum : DAY),
+    // The longest that the contracts allow: a device without a manifest key cannot enrol again by itself.
+    graceSeconds: terms.graceSeconds ?? LIFETIMES.maximum,
     maximumLifetime: terms.maximumLifetimeSeconds ?? lifetimeSeconds,
     scopes: terms.scopes ?? [scope],
   };
   await expectBatchFits(batch, policy);
   if (known !== undefined) {
     const registered = await policyOf(ledger, known.fleetId);
-    if (terms.csr === false && permitsCsr(registered)) {
+    if (terms.csr === !permitsCsr(registered)) {
       throw new SwarmkeepError(
-        `the batch ${name} is already in fleet ${known.fleetId}, which permits the join method csr`,
+        `the batch ${name} is already in fleet ${known.fleetId}, which ${csr ? "forbids" : "permits"} the join method csr`,
         {
           kind: "usage",
           code: "option-conflict",
-          advice: "A fleet's policy cannot be changed. Give --no-csr when you register a new batch.",
+          advice: "A fleet's policy cannot be changed. Give that option when you register a new batch.",
         },
       );
     }

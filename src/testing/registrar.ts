@@ -31,7 +31,7 @@ const TERMS = {
   maximumLifetime: 366n * 86_400n,
   quota: 1n,
   joinMethods: BigInt(JOIN_METHOD.identityKey),
-  graceSeconds: 0n,
+  graceSeconds: 366n * 86_400n,
 };
 
 /** Adds a device to the fleet of its scope. Each scope gets its own grant, so that a test can choose any at any time. */

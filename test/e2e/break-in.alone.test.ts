@@ -145,10 +145,10 @@ function onTutorial(): void {
 function onStoredMesh(): void {
   let mesh: StoredMesh;
   let est: string[];
-  let unprotected: unknown[];
   let advised: string[];
   const advice = async (): Promise<string[]> =>
-    (await type(`swarmkeep doctor --data ${folder}`)).match(/(?<=^ADVICE .*\n.*`)swarmkeep [^`]+/gm) ?? [];
+    (await type(`swarmkeep doctor --data ${folder}`)).match(/(?<=^WARNING +device-keys .*\n.*`)swarmkeep [^`]+/gm) ??
+    [];
 
   before(async function () {
     mesh = await StoredMesh.unpack("0.5.0", "up", this);
@@ -162,17 +162,14 @@ function onStoredMesh(): void {
     for (const name of ["lamp", "meter"])
       await type(`swarmkeep device run --once --issuer ed25519 --data ${folder}/devices/${name} --out ${name}/tls`);
     thief = await stealValidator(folder);
-    unprotected = await takeOver("meter/tls");
+    await untilShown(() => type(`swarmkeep doctor --data ${folder}/registrar`), /fleet 1 is tightened/);
     advised = await advice();
     for (const line of advised) await type(`swarmkeep ${withConsent(line.split(" ").slice(1)).join(" ")}`);
   });
   after(() => terminal?.stopJobs().finally(() => terminal.close()));
 
-  it("accepts a forwarded handshake until the commands that doctor advises have run", async () => {
-    expect(unprotected).to.deep.equal(byAllThree("done"));
-    const commands = new Set(advised.map((line) => line.split(" ").slice(1, 3).join(" ")));
-    expect([...commands]).to.have.members(["fleet tighten", "fleet erase-keys"]);
-    expect((await advice()).join()).not.to.contain("tighten");
+  it("`up` tightens the fleet unasked, and leaves the registrar's keys to the command that doctor names", () => {
+    expect(advised.map((line) => line.split(" ").slice(1, 3).join(" "))).to.deep.equal(["fleet erase-keys"]);
   });
 
   it("leaves the registrar no enrolled device's key, and reports a key that it enrols", async () => {

@@ -40,7 +40,16 @@ describe("a fleet with common names and certificates of a year", () => {
       file("list.csv"),
       ["Serial number,Thing", ...things.map((thing, i) => `${name}-${i},${thing}`)].join("\n"),
     );
-    await succeed(fleet("provision", name, `--inventory=${file("list.csv")}`, `--scope=${SCOPE}`, "--lifetime=365d"));
+    await succeed(
+      fleet(
+        "provision",
+        name,
+        `--inventory=${file("list.csv")}`,
+        `--scope=${SCOPE}`,
+        "--lifetime=365d",
+        "--join=identity-key",
+      ),
+    );
   }
 
   async function open(name: string, position: number): Promise<Device> {
@@ -70,7 +79,9 @@ describe("a fleet with common names and certificates of a year", () => {
     expect(await refusal("register", "first", "--quota=100", "--allow-overlap"))
       .to.match(/x509-not-offered/)
       .and.match(/--quota \d/);
-    const registered = JSON.parse(await succeed(fleet("register", "first", "--grace=1s", "--allow-overlap"))) as {
+    const registered = JSON.parse(
+      await succeed(fleet("register", "first", "--grace=1s", "--csr", "--allow-overlap")),
+    ) as {
       fleet: number;
     };
     expect(registered).to.include({ x509: true });

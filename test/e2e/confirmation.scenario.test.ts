@@ -14,6 +14,8 @@ import { LIGHT_KDF } from "../../src/base/runtime/sealed-file.js";
 import { CHAIN_FILE, writeChainFile } from "../../src/chain/chain-file.js";
 import { wholeProgram } from "../../src/cli/program.js";
 import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
+import { putOnLedger } from "../../src/registrar/operations/register.js";
+import { openRegistrar } from "../../src/registrar/session.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { answerAsNode, consortium, site } from "../chain/sites.js";
 import { answered } from "../cli/at-terminal.js";
@@ -152,7 +154,9 @@ describe("a permanent change", () => {
     await writeFile(file("token"), /^"K-1","(.*)"/m.exec(await readFile(file("tokens.csv"), "utf8"))?.[1] ?? "");
     await done("device", "device join --token-file @token");
     await done("registrar", "fleet provision counters --scope grp:city/counters --identity-keys 1");
-    values["FLEET"] = String((await done("registrar", "fleet register counters"))["fleet"]);
+    // A fleet that is not tightened, as of 0.7.0.
+    const session = await openRegistrar(file("registrar"), PASSPHRASE);
+    values["FLEET"] = String((await putOnLedger(session, { batch: "counters" }).finally(() => session.close())).fleet);
     await done("registrar", "fleet token create backend --all-fleets --allow show");
     await done("registrar", "shards init");
     await done("customer", "keys init --fast-keystore");

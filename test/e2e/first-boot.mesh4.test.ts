@@ -22,6 +22,9 @@ import { openSealedKeystore } from "../../src/ca/client/provisioning/keystore.js
 import { openDeviceStore, readProvisioning } from "../../src/device/store.js";
 import { decodeProvisioning } from "../../src/ca/client/provisioning/provisioning.js";
 import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
+import { checkTightenedFleets } from "../../src/commands/doctor/tightened-fleets.js";
+import { putOnLedger } from "../../src/registrar/operations/register.js";
+import { openRegistrar } from "../../src/registrar/session.js";
 import { createAgent } from "../../src/device/agent.js";
 import { loadChecks, tlsTransport } from "../../src/device/open.js";
 import { p256Holder } from "../ca/core/fixtures.js";
@@ -97,7 +100,7 @@ describe("devices that make their key at first boot", () => {
     await writeFile(path("root.pem"), pem("CERTIFICATE", mesh.mesh.rootCertificate));
     await (await createRegistrarFolder(path("registrar"), PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
     await writeAccountKeystore(path("registrar", "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
-    await register("lamps", "agent", ["SN-0", "SN-1", "SN-2", "SN-3"]);
+    await register("lamps", "agent", ["SN-0", "SN-1", "SN-2", "SN-3"], "--csr");
     await done("registrar", "fleet", "code", "lamps", "--all", `--out=${path("codes.csv")}`);
     codes = parse(await readFile(path("codes.csv")), { columns: true });
     for (const { serial, code } of codes) await writeFile(path(serial), `${code}\n`);
@@ -149,7 +152,7 @@ describe("devices that make their key at first boot", () => {
       "--maximum-lifetime=2h",
     );
     await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
-    await done("registrar", "fleet", "tighten", `--fleet=${JSON.parse(stdout).fleet}`);
+    expect(JSON.parse(stdout)).to.include({ tightened: true, csr: false });
     async function enrol(serial: string): Promise<void> {
       const [code, provisioning] = [path(`${serial}.txt`), path("registrar", "batches", "gates", "first-boot.json")];
       await done("registrar", "fleet", "code", "gates", `--device=${serial}`, `--out=${code}`);
@@ -184,15 +187,13 @@ describe("devices that make their key at first boot", () => {
       const { stdout, stderr } = await done("registrar", "--json", "fleet", "code", "meters", "--device=M-1");
       expect(stderr).to.include("could enrol its own key");
       const user = `M-1:${(JSON.parse(stdout) as { code: string }).code}`;
-      const { fleet } = JSON.parse((await done("registrar", "--json", "fleet", "register", "meters")).stdout);
-      await done("registrar", "fleet", "tighten", `--fleet=${fleet}`);
       expect(await enrol(user, "a")).to.match(/ 200$/);
       expect(await enrol(user, "b")).to.include("code-used");
     });
   });
 
-  withTool("curl", "a fleet that is registered with --no-csr", () => {
-    before(() => register("locks", "agent", ["L-1"], "--no-csr"));
+  withTool("curl", "a fleet without the join method csr", () => {
+    before(() => register("locks", "agent", ["L-1"]));
 
     /** Enrols an agent, and returns the answer to a stranger's key in a connection of that device's TLS software. */
     async function substituteKey(batch: string, serial: string): Promise<string> {
@@ -205,10 +206,29 @@ describe("devices that make their key at first boot", () => {
     }
 
     it("certifies no key that only a handshake of the device authorises, while its agent can change keys", async () => {
-      await register("doors", "agent", ["D-1"]);
-      expect(await substituteKey("doors", "D-1")).to.match(/ 200$/);
+      await register("doors", "agent", ["D-1"], "--csr");
+      expect(await substituteKey("doors", "D-1")).to.include("wrong-key");
       expect(await substituteKey("locks", "L-1")).to.include("join-method");
       await done("locks", "device", "renew", "--new-key=p256");
+    });
+
+    it("doctor names the EST client for which an older fleet waits, and `fleet tighten` ends the wait", async () => {
+      await provision("hatches", "agent", ["H-1"]);
+      const session = await openRegistrar(path("registrar"), PASSPHRASE);
+      const request = { batch: "hatches", terms: { csr: true, allowOverlap: true } };
+      const { fleet, base } = await putOnLedger(session, request).finally(() => session.close());
+      await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
+      const doctor = async (): Promise<string> =>
+        (await checkTightenedFleets(mesh.ledger, mesh.registrar.address, path("registrar"), async () => PASSPHRASE))
+          .filter(({ level, message }) => level === "warning" && message.startsWith(`fleet ${fleet} `))
+          .map(({ message, remedy }) => `${message} ${remedy}`)
+          .join();
+      expect(await doctor()).to.contain("swarmkeep fleet run");
+      expect(await substituteKey("hatches", "H-1")).to.match(/ 200$/);
+      const waiting = new RegExp(`EST client of device ${base},.*fleet tighten --fleet ${fleet}`);
+      await eventually("doctor names the client", async () => expect(await doctor()).to.match(waiting));
+      await done("registrar", "fleet", "tighten", `--fleet=${fleet}`);
+      expect(await doctor()).to.equal("");
     });
 
     it("refuses batches, codes and factory keys that could never enrol", async () => {
@@ -227,8 +247,9 @@ describe("devices that make their key at first boot", () => {
       }
     });
 
-    it("refuses the option for a fleet that was registered without it", async () => {
-      expect((await tried("registrar", "fleet", "register", "lamps", "--no-csr")).stderr).to.include(
+    it("refuses --no-csr for a fleet that permits csr already", async () => {
+      await register("vents", "est", ["V-1"]);
+      expect((await tried("registrar", "fleet", "register", "vents", "--no-csr")).stderr).to.include(
         "(option-conflict)",
       );
     });

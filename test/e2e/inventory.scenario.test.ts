@@ -75,8 +75,17 @@ describe("a fleet from a spreadsheet", () => {
     await writeAccountKeystore(join(folder(), "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
     const list = join(mesh.folder, "lamps.csv");
     await writeFile(list, spreadsheet());
-    await said("fleet", "provision", "lamps", "--inventory", list, `--scope=${SCOPE}`, `--lifetime=${LIFETIME}`);
-    await said("fleet", "register", "lamps", "--quota=32");
+    await said(
+      "fleet",
+      "provision",
+      "lamps",
+      "--inventory",
+      list,
+      "--join=identity-key",
+      `--scope=${SCOPE}`,
+      `--lifetime=${LIFETIME}`,
+    );
+    await said("fleet", "register", "lamps", "--quota=32", "--csr");
     await untilAllRead();
 
     follower = command(withFolder(["fleet", "follow", "--fleet=1", "--since=0"]));

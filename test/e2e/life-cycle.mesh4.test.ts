@@ -16,6 +16,7 @@ import { KEY_TYPE } from "../../src/base/statements/cose.js";
 import { fundFromNode } from "../../src/committee/client/dev-account.js";
 import { openBatchFolder } from "../../src/fleet/batch-folder.js";
 import { createRegistrarFolder } from "../../src/fleet/registrar-folder.js";
+import { Upkeep } from "../../src/registrar/upkeep.js";
 import { revokedAlready } from "../../src/fleet/revocation.js";
 import { codeOf, errorOf } from "../errors.js";
 import { IS_LONG_RUN } from "../long-run.js";
@@ -27,7 +28,7 @@ import { EstClient } from "./est-client.js";
 import { type ScenarioMesh, sharedMesh, tellLogsOnFailure } from "./harness.js";
 import { grantOwnNames } from "./own-names.js";
 import { command, succeed } from "./processes.js";
-import { PASSPHRASE } from "./waiting.js";
+import { PASSPHRASE, eventually } from "./waiting.js";
 
 const { code, hold, once, openRegistrar, provision, register, replace, revoke, show } = operations;
 /** The fleets of the shared mesh all have one scope. */
@@ -56,7 +57,7 @@ describe("the life cycle of devices", () => {
     await provision(session, { ...request, scope: SCOPE });
     const registered = await register(session, {
       batch: request.batch,
-      ...(fleet === undefined ? { terms: SHARING } : { fleet }),
+      ...(fleet === undefined ? { terms: { ...SHARING, csr: true } } : { fleet }),
     });
     await settle();
     return registered;
@@ -337,6 +338,10 @@ describe("the life cycle of devices", () => {
       await settle();
       await succeed(["device", "init", delivery as string, `--data=${file("agent")}`]);
       await succeed(["device", "enroll", `--data=${file("agent")}`]);
+      await eventually("the daemon erases the successor's key", async () => {
+        await new Upkeep(small, () => undefined).round();
+        expect(existsSync(join(delivery as string, "identity.sealed"))).to.equal(false);
+      });
       expect(await refusalOf({ device: successor }, small)).to.equal("grant-used-up");
     } finally {
       await small.close();

@@ -228,12 +228,20 @@ export function ownNameCases(given: () => NamedMesh): void {
       await writeAccountKeystore(folder.folder.file("account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
       await folder.close();
       const provision = (name: string, path: string) =>
-        byRegistrar("provision", name, `--inventory=${path}`, `--scope=${SCOPE}`, "--lifetime=1h");
+        byRegistrar(
+          "provision",
+          name,
+          `--inventory=${path}`,
+          "--join=identity-key",
+          `--scope=${SCOPE}`,
+          "--lifetime=1h",
+        );
       await provision("first", list(`F-0,first.${DOMAIN},127.41.80.100`));
       const { fleet: fleetId } = await byRegistrar<{ fleet: number }>(
         "register",
         "first",
         "--quota=8",
+        "--csr",
         "--allow-overlap",
       );
       await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());

@@ -95,14 +95,17 @@ describe("a registrar's operations", () => {
     expect(codes).to.deep.equal(["bad-number", "no-such-fleet", "no-such-fleet", "no-committee"]);
   });
 
-  it("names the command that tightens a new fleet, which doctor does not advise while no validator answers", async () => {
+  it("a registration warns that its fleet is not tightened while no validator answers, and doctor asks for nothing", async () => {
     // The whole of `doctor` needs the contract for recoveries, which this ledger lacks.
     const findings = await session.connected(({ ledger }) =>
       checkTightenedFleets(ledger, world.mesh.registrar.address, world.path),
     );
     const message = `too few validators answer to show whether fleet ${a.fleet} is tightened`;
     expect(findings).to.deep.include({ check: "fleets", level: "ok", message });
-    expect((await command("fleet register a")).stdout).to.include(`fleet tighten --fleet ${a.fleet}`);
+    expect(findings.map((one) => one.message).join("\n")).to.match(
+      /only for \d+ s after its expiry.*cannot be changed/,
+    );
+    expect((await command("fleet register a")).stderr).to.include(`fleet ${a.fleet} is not tightened yet`);
   });
 
   it("keeps one connection for many operations", async () => {

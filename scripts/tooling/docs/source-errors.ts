@@ -13,6 +13,7 @@ export interface Place {
 
 /** Causes of codes whose message is assembled at run time. */
 const PROBLEMS: Readonly<Record<string, string>> = {
+  "clients-locked-out": "tightening a fleet would lock out the EST clients of the named devices",
   "ledger-unconfirmed": "the node fails or has no new blocks, the index is behind, or the mesh has moved",
   "option-conflict": "the given options exclude each other",
   "account-closed": "the ACME account is deactivated, or the request uses a key that the account no longer has",
@@ -77,6 +78,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   "bad-replacement": OF_ITS_CAUSE,
   "certificate-foreign":
     "If the founder signed it from another copy of this folder, run `swarmkeep mesh root adopt`. Otherwise the root key is stolen",
+  "clients-locked-out": "Let each client renew its own certificate, or run `swarmkeep fleet tighten`",
   "conflicting-option": OF_ITS_CAUSE,
   "inventory-exists": "--replace discards the inventory; devices that the new list lacks lose their labels",
   "key-kept": "Check the network and this device's clock: it needs the validators for a new key by then",

@@ -75,7 +75,7 @@ export const EXAMPLES: readonly string[] = [
   "fleet add gateways --inventory gateways.csv --out tokens.csv",
   "fleet add gateways --update --inventory gateways.csv --out tokens.csv",
   "fleet add gateways --reissue SN-001 --out tokens.csv",
-  "fleet provision lamps --identity-keys 100 --scope grp:plant/lamps",
+  "fleet provision lamps --inventory lamps.csv --scope grp:plant/lamps",
   "fleet provision moved --inventory issued.pem --former-ca former-ca.pem --scope grp:plant/moved",
   "fleet inventory lamps lamps.xlsx --column serial=S/N",
   "fleet register lamps --quota 8",

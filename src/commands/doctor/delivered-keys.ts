@@ -3,31 +3,35 @@ import { join } from "node:path";
 
 import { shellWord } from "../../base/statements/shell.js";
 import { batchNames, openBatchFolder } from "../../fleet/batch-folder.js";
+import { isWithheld } from "../../fleet/channel-keys/keyed-batch.js";
 import { keptKeys } from "../../fleet/delivered-keys.js";
-import { type Finding, advised, ok } from "./finding.js";
+import { type Finding, ok, warning } from "./finding.js";
+
+const has = (count: number, kind: string): string =>
+  `the folder has ${count} ${kind} ${count === 1 ? "key" : "keys"} of devices`;
 
 export async function checkDeliveredKeys(path: string): Promise<Finding[]> {
-  let [all, preShared] = [0, 0];
+  const erase = (options = ""): string => `\`swarmkeep fleet erase-keys${options} --data ${shellWord(path)}\``;
+  const findings: Finding[] = [];
+  let [generated, needed] = [0, 0];
   for (const name of await batchNames(join(path, "batches"))) {
-    const keys = await keptKeys(await openBatchFolder(join(path, "batches", name)));
-    all += keys.length;
-    preShared += keys.filter(({ isPreShared }) => isPreShared).length;
+    const batch = await openBatchFolder(join(path, "batches", name));
+    const keys = await keptKeys(batch);
+    const preShared = keys.filter(({ isPreShared }) => isPreShared).length;
+    generated += keys.length - preShared;
+    if (preShared === 0 || !(await isWithheld(batch))) needed += preShared;
+    else {
+      const remedy = `Run ${erase(` --batch ${name} --include-pre-shared --include-unenrolled`)}.`;
+      findings.push(warning("device-keys", `${has(preShared, "pre-shared")} of the withheld batch ${name}`, remedy));
+    }
   }
-  if (all === 0) return [ok("device-keys", "the folder has no private keys of devices")];
-  const finding = (count: number, kind: string, advice: string): Finding[] =>
-    count === 0
-      ? []
-      : [advised("device-keys", `the folder has ${count} ${kind} ${count === 1 ? "key" : "keys"} of devices`, advice)];
-  return [
-    ...finding(
-      all - preShared,
-      "private",
-      `Once the devices have enrolled, run \`swarmkeep fleet erase-keys --data ${shellWord(path)}\`.`,
-    ),
-    ...finding(
-      preShared,
-      "pre-shared",
-      "Later validators need them. Read docs/devices/audit-and-clones.md before you erase them.",
-    ),
-  ];
+  if (generated > 0) {
+    const remedy = `Run ${erase()}. Add --include-unenrolled once the other devices' deliveries are copied elsewhere.`;
+    findings.push(warning("device-keys", has(generated, "private"), remedy));
+  }
+  if (needed > 0) {
+    const reason = "Later validators and gateways need them, so that cannot be changed while these devices may enrol";
+    findings.push(ok("device-keys", `${has(needed, "pre-shared")}. ${reason}`));
+  }
+  return findings.length > 0 ? findings : [ok("device-keys", "the folder has no private keys of devices")];
 }

@@ -112,7 +112,7 @@ async function examine(
     const { localNames } = await import("../mesh/operator-names.js");
     // The check of the files reports a damaged genesis.
     const names = await localNames(context).catch(() => []);
-    const { ofMesh, byFolder } = await checkLedger(await readMeshFile(file), [...folders.values()], names);
+    const { ofMesh, byFolder } = await checkLedger(await readMeshFile(file), [...folders.values()], names, passphrase);
     for (const [inner, folder] of folders) add(inner, byFolder.get(folder) ?? []);
     return ofMesh;
   };

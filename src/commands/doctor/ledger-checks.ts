@@ -60,6 +60,7 @@ export async function checkLedger(
   mesh: MeshFile,
   folders: readonly Examined[],
   operatorNames: readonly string[] = [],
+  passphrase?: (folder: string) => Promise<string>,
 ): Promise<LedgerFindings> {
   const byFolder = new Map<Examined, readonly Finding[]>();
   const ofMesh: Finding[] = [];
@@ -95,7 +96,7 @@ export async function checkLedger(
         ofMesh.push(...(await attempt("upgrade", () => checkOutageBudget(ledger))));
         ofMesh.push(...(await attempt("registration", () => checkCandidates(ledger, status))));
       }
-      for (const folder of folders) byFolder.set(folder, await checkMember(folder, ledger, status));
+      for (const folder of folders) byFolder.set(folder, await checkMember(folder, ledger, status, passphrase));
     });
   } catch (error) {
     ofMesh.push(failure("node", error));
@@ -202,7 +203,12 @@ async function checkDeadlines(
   return first === undefined ? shown : [timeLeft(first, status.signing.canSign, now), ...shown];
 }
 
-async function checkMember({ path, role }: Examined, ledger: MeshLedger, status: MeshStatus): Promise<Finding[]> {
+async function checkMember(
+  { path, role }: Examined,
+  ledger: MeshLedger,
+  status: MeshStatus,
+  passphrase?: (folder: string) => Promise<string>,
+): Promise<Finding[]> {
   const { endpoint, mesh } = ledger;
   const history = await attempt("history", async () => {
     const finalityBlocks = Number(status.parameters.finalityBlocks);
@@ -234,7 +240,8 @@ async function checkMember({ path, role }: Examined, ledger: MeshLedger, status:
   const keys = role === "registrar" ? await attempt("channel-keys", () => checkChannelKeys(mesh, account, path)) : [];
   const batches = role === "registrar" ? await attempt("batches", () => checkBatches(ledger, account, path)) : [];
   const budgets = role === "registrar" ? await attempt("deadline", () => checkBudgets(ledger, account)) : [];
-  const fleets = role === "registrar" ? await attempt("fleets", () => checkTightenedFleets(ledger, account, path)) : [];
+  const fleets =
+    role === "registrar" ? await attempt("fleets", () => checkTightenedFleets(ledger, account, path, passphrase)) : [];
   const profiles = role === "registrar" ? await attempt("fleets", () => checkFleetProfiles(ledger, account, path)) : [];
   const scopes = role === "registrar" ? await attempt("fleets", () => checkFleetScopes(ledger, account, path)) : [];
   const lifetimes = ["registrar", "operator"].includes(role)

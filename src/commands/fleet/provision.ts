@@ -44,19 +44,24 @@ export function registerProvision(group: Command): void {
       (one, all: string[] = []) => [...all, one],
     )
     .addOption(
-      new Option("--join <method>", "how the devices of --inventory join; by default identity-key").choices(
-        Object.keys(JOIN_METHOD_BITS),
-      ),
+      new Option(
+        "--join <method>",
+        "how the devices of --inventory join; by default identity-key. For a list without keys, it generates them here",
+      ).choices(Object.keys(JOIN_METHOD_BITS)),
     )
     .addOption(
       new Option(
         "--first-boot <client>",
-        "the devices of --inventory make their keys at first boot, and enrol with `fleet code`; with est, a single validator could substitute its own key",
+        "the devices of --inventory make their keys at first boot, and enrol with `fleet code`; by default agent for a list without keys. With est, a single validator could substitute its own key",
       )
         .choices(FIRST_BOOT_CLIENTS)
         .conflicts("join"),
     )
-    .option("--identity-keys <number>", "number of devices whose identity key is generated here", "0")
+    .option(
+      "--identity-keys <number>",
+      "number of devices whose identity key is generated here, and stays until `fleet run` sees them enrol",
+      "0",
+    )
     .option("--pre-shared-keys <number>", "number of devices that join with a pre-shared key", "0")
     .option(
       "--public-keys <file...>",

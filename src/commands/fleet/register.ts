@@ -3,9 +3,10 @@ import { type Command, Option } from "commander";
 
 import { openBatchFolder } from "../../fleet/batch-folder.js";
 import { endWithholding, keyedPositions, release, withhold } from "../../fleet/channel-keys/keyed-batch.js";
-import { policyOf, quotaPeriodOf } from "../../fleet/fleet-policy.js";
 import { lifetimeForBudget } from "../../ca/core/outage-budget.js";
+import { permitsCsr, policyOf, quotaPeriodOf } from "../../fleet/fleet-policy.js";
 import { placeOf } from "../../fleet/registrar.js";
+import { tighteningsOf } from "../../fleet/tightening.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { GRANT_COUNTING } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -22,7 +23,6 @@ import { type DeliveryOptions, devicePassphraseOption, passphrasesOf } from "./c
 import { factoryKeyLines } from "./factory-keys.js";
 import { warn } from "./named-devices.js";
 import { notedLabel } from "./profile-text.js";
-import { protectionOf } from "./tighten.js";
 import { ISSUER_LIFETIME } from "../../issuer/core/issuer-certificate.js";
 
 const U32 = 0xffff_ffff;
@@ -32,7 +32,7 @@ export function registerRegistration(group: Command): void {
   policyOptions(
     group
       .command("register")
-      .description("register a new fleet with this batch")
+      .description("register a new fleet with this batch, and tighten it")
       .argument("<name>", "name of the batch")
       .option("--grant <number>", "the grant to use, if there are several")
       .option("--rebase", "recreate the manifest if other batches were registered first"),
@@ -69,13 +69,14 @@ function policyOptions(command: Command): Command {
     .option("--quota <number>", "certificates for each device in each period; by default 4")
     .option("--compact-only", "register the fleet even if its lifetime and quota rule out X.509 certificates")
     .option(
-      "--no-csr",
-      "forbid enrolment by EST or PKCS#10, and new keys that only a TLS handshake authorises, which one dishonest validator could replace",
+      "--csr",
+      "permit enrolment by EST, CoAP or PKCS#10; by default only if the batch has such devices, certificates or pre-shared keys",
     )
     .option(
-      "--grace <time>",
-      "how long after its expiry a certificate can be renewed; by default 24h, and 366d for --first-boot agent",
-    );
+      "--no-csr",
+      "forbid that also for a batch with certificates or pre-shared keys, whose devices run the agent",
+    )
+    .option("--grace <time>", "how long after its expiry a certificate can be renewed; by default 366d");
 }
 
 interface RegisterOptions {
@@ -87,7 +88,7 @@ interface RegisterOptions {
   readonly quota?: string;
   readonly grace?: string;
   readonly compactOnly?: boolean;
-  readonly csr: boolean;
+  readonly csr?: boolean;
 }
 
 async function registerFirst(context: CommandContext, options: RegisterOptions, batch = ""): Promise<void> {
@@ -123,7 +124,10 @@ function registerAndPrint(context: CommandContext, request: RegisterRequest): Pr
     const [counting, lifetimeLines] = await session.connected(
       async ({ ledger }) => [GRANT_COUNTING[await ledger.release()], await longLifetimeLines(ledger, fleet)] as const,
     );
-    const protection = await protectionOf(context, session, fleet, batchNumber === 0 && result.gasUsed !== null);
+    const { csr, tightened } = await session.connected(async ({ ledger }) => ({
+      csr: permitsCsr(await policyOf(ledger, fleet)),
+      tightened: (await tighteningsOf(ledger, [fleet])).get(fleet) ?? null,
+    }));
     const profile = await notedLabel(session.folder, fleet);
     context.print(
       {
@@ -134,7 +138,8 @@ function registerAndPrint(context: CommandContext, request: RegisterRequest): Pr
         grant,
         left,
         x509: x509Problem === null,
-        tightened: protection.tightened,
+        tightened,
+        csr,
         profile,
         uploads,
         factoryKeys: factoryKeys?.problem ? 0 : (factoryKeys?.keys ?? undefined),
@@ -146,7 +151,8 @@ function registerAndPrint(context: CommandContext, request: RegisterRequest): Pr
         `X.509        ${x509Problem === null ? "available to its devices" : `not available: ${x509Problem}`}`,
         ...lifetimeLines,
         ...(profile === undefined ? [] : [`profile      ${profile}`]),
-        ...protection.lines,
+        `EST, CoAP    ${csr ? "permitted" : "not permitted; such devices need a fleet of `fleet register --csr`"}`,
+        `tightened    ${tightened === null ? "unknown: too few validators answer" : tightened ? "yes" : "no: `swarmkeep doctor` has the next step"}`,
         ...uploadLines(context, uploads),
         ...factoryKeyLines(context, request.batch, factoryKeys),
       ].join("\n"),

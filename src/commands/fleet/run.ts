@@ -16,6 +16,7 @@ import { type DaemonTask, runTasks } from "./daemon-task.js";
 import { metricsOf, metricsTask, readMetrics } from "./metrics.js";
 import { scopesTask } from "./scopes-task.js";
 import { shardsTask } from "./shards-task.js";
+import { upkeepTask } from "./upkeep-task.js";
 
 interface RunOptions extends ApiOptions, DeliveryOptions, KeepOptions {
   readonly listen?: string;
@@ -24,11 +25,13 @@ interface RunOptions extends ApiOptions, DeliveryOptions, KeepOptions {
 
 export function registerRun(group: Command): void {
   withApiOptions(withAuditOptions(group.command("run")))
-    .description("send members the channel keys that they lack, and report missing ones, until stopped")
+    .description(
+      "tighten fleets, erase delivered keys, and send members the channel keys that they lack, until stopped",
+    )
     .option("--listen <host:port>", "also serve /metrics and /health")
     .option(
       "--interval <time>",
-      `time between two readings of the metrics and of the fleets' shards and scopes; the pause between two checks of keys is at most ${ROUND_SECONDS} s`,
+      `time between two readings of the metrics and of the fleets' state; the pause between two checks of keys is at most ${ROUND_SECONDS} s`,
       "5m",
     )
     .addOption(devicePassphraseOption())
@@ -66,6 +69,7 @@ async function run(context: CommandContext, options: RunOptions): Promise<void> 
     channelKeysTask(roundSeconds),
     shardsTask(interval),
     scopesTask(interval),
+    upkeepTask(interval),
     auditTask(options),
     ...apiTasks(options),
   ];

@@ -34,13 +34,14 @@ export interface DeviceRow {
 export function importRows(
   rows: readonly DeviceRow[],
   list?: ReturningList,
-): { readonly keys: PackedKeys; readonly inventory: Uint8Array } {
+): { readonly keys: PackedKeys; readonly inventory: Uint8Array; readonly hasCertificates: boolean } {
   if (rows.length > MAXIMUM_ROWS) {
     const advice = "Provision several batches, or give the list as a file.";
     throw badRow(MAXIMUM_ROWS, new ListProblem(`is beyond the limit of ${MAXIMUM_ROWS} rows`, advice));
   }
   const [keys, writer, seen] = [new PackedKeys(), new InventoryWriter(), new NumbersByValue()];
   const headings = new Map<string, number>();
+  let hasCertificates = false;
   for (const [position, row] of rows.entries()) {
     const expectUnique = (
       what: string,
@@ -56,7 +57,9 @@ export function importRows(
       if (list === undefined) expectUnique("MAC address", "mac", comparable("mac", cells[1] ?? ""));
       if ((row.key === undefined) !== (rows[0]?.key === undefined))
         throw new ListProblem("differs from the first in having a key", "Give a key for all devices, or for none.");
-      const key = row.key === undefined ? undefined : manifestKeyIn(readKeyCell(textOf(row.key, "key")));
+      const found = row.key === undefined ? undefined : readKeyCell(textOf(row.key, "key"));
+      const key = found && manifestKeyIn(found);
+      hasCertificates ||= found?.form === "certificate";
       expectUnique("key", "key", key?.bytes);
       if (key !== undefined) keys.push(key);
       writer.add(cells.map((cell) => cell ?? ""));
@@ -66,7 +69,7 @@ export function importRows(
     }
   }
   if (list !== undefined) [list.headings, list.labelHeadings] = [[...headings.keys()], FIELDS];
-  return { keys, inventory: writer.finish([...headings.keys()], FIELDS) };
+  return { keys, inventory: writer.finish([...headings.keys()], FIELDS), hasCertificates };
 }
 
 /** Returns null for an absent field. @param headings the position of each further column; new ones are added */

@@ -148,7 +148,7 @@ export function foundingSteps(who: Participant, view: LedgerView | undefined): {
   const open = steps.find(({ isDone }) => !isDone);
   const afterwards =
     who.role === "registrar"
-      ? `add devices: ${who.command("fleet provision NAME --identity-keys NUMBER --scope SCOPE")}`
+      ? `add devices: ${who.command("fleet add NAME --inventory LIST --out TOKENS")}`
       : "nothing: the mesh is founded";
   const signature = `where the root's key is, run \`openssl dgst -sha256 -sign KEY -out ${who.unsigned}.sig ${who.unsigned}.bin\`; then repeat the command that asked for it`;
   const next = open === undefined ? afterwards : who.unsigned === undefined ? open.next : signature;

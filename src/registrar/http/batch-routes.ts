@@ -36,7 +36,10 @@ const PROVISION = route({
         s.object({}, { serialNumber: SERIAL_NUMBER, ...ROW }),
         LIMITS.devices,
       ),
-      join: s.oneOf("How `devices` join; by default identity-key", Object.keys(JOIN_METHOD_BITS) as JoinMethod[]),
+      join: s.oneOf(
+        "How `devices` join; by default identity-key. For devices without a key, it has their keys generated here instead of at first boot",
+        Object.keys(JOIN_METHOD_BITS) as JoinMethod[],
+      ),
       ...DEVICE_TERMS,
       identityKeys: s.integer("Number of devices whose identity key is generated", 0, LIMITS.devices),
       preSharedKeys: s.integer("Number of devices that join with a pre-shared key", 0, LIMITS.devices),
@@ -66,9 +69,14 @@ const TERMS = s.object(
     allowOverlap: ALLOW_OVERLAP,
     maximumLifetimeSeconds: lifetime("Longest lifetime of certificates; by default that of the batch"),
     quota: QUOTA,
-    graceSeconds: { ...lifetime("How long after its expiry a certificate can be renewed"), minimum: 1 },
+    graceSeconds: {
+      ...lifetime("How long after its expiry a certificate can be renewed; by default 366 days"),
+      minimum: 1,
+    },
     compactOnly: s.boolean("Registers the fleet even if its lifetime and quota rule out X.509 certificates"),
-    csr: s.boolean("False forbids enrolment by EST or PKCS#10"),
+    csr: s.boolean(
+      "Permits enrolment by EST, CoAP or PKCS#10; by default only if the batch has such devices, certificates or pre-shared keys",
+    ),
   },
 );
 

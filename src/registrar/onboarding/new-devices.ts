@@ -1,6 +1,5 @@
 /** Brings a named fleet up to date with a list. The devices that it lacks become one batch. */
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
-import { LIFETIMES } from "../../base/runtime/option-values.js";
 import { retry } from "../../base/runtime/retry.js";
 import { PROFILES, isSameProfile } from "../../ca/core/profiles/profile.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
@@ -14,7 +13,7 @@ import { openBatch } from "../batches.js";
 import type { Connection } from "../connections.js";
 import { withNewestBatch } from "../line/appending.js";
 import type { OnboardRequest } from "../operations/onboard-types.js";
-import { register } from "../operations/register.js";
+import { putOnLedger } from "../operations/register.js";
 import type { RegisterResult } from "../operations/register-types.js";
 import type { RegistrarSession } from "../session.js";
 import { compareWithFleet, updateFleet } from "./known-devices.js";
@@ -109,13 +108,12 @@ async function registerBatch(
   { name, grant, quota, allowOverlap }: OnboardRequest,
   fleet: number | undefined,
 ): Promise<RegisterResult> {
-  // The longest grace also for listed keys, since later devices of the fleet may have none with which to enrol again.
-  const terms = { csr: false, grant, quota, allowOverlap, graceSeconds: LIFETIMES.maximum };
+  const terms = { csr: false, grant, quota, allowOverlap };
   const place = batch === name ? { terms } : { fleet };
   // Renumber only once the indexes are taken. Until then, the transaction of a killed call may still be mined.
   let rebase = false;
   try {
-    return await retry(() => register(turn, { batch, ...place, rebase }), {
+    return await retry(() => putOnLedger(turn, { batch, ...place, rebase }), {
       attempts: BASE_ATTEMPTS,
       delayAfter(error) {
         rebase = hasCode(error, "base-moved");

@@ -26,11 +26,14 @@ export interface ProvisionRequest {
    * devices in good standing move in, and they keep their common names.
    */
   readonly formerCa?: string | readonly FormerCaFile[] | undefined;
-  /** How the devices of `devices` or `inventory` join; by default `identity-key`. */
+  /**
+   * How the devices of `devices` or `inventory` join; by default `identity-key`. For devices without a key, it has their
+   * keys generated here instead of at first boot.
+   */
   readonly join?: JoinMethod | undefined;
-  /** The devices of `devices` or `inventory` make their keys at first boot, and enrol with a code. */
+  /** The devices of `devices` or `inventory` make their keys at first boot, and enrol with a code; `agent` if they have no key. */
   readonly firstBoot?: FirstBootClient | undefined;
-  /** The number of devices without labels whose identity key is generated here. */
+  /** The number of devices without labels whose identity key is generated here. `fleet run` erases it after the enrolment. */
   readonly identityKeys?: number | undefined;
   /** The number of devices without labels that join with a pre-shared key. */
   readonly preSharedKeys?: number | undefined;

@@ -13,11 +13,14 @@ export interface FleetTerms {
   readonly maximumLifetimeSeconds?: number | undefined;
   /** Certificates for each device in each period; 4 by default. */
   readonly quota?: number | undefined;
-  /** How long after its expiry a certificate can be renewed: by default a day, or 366 days with `firstBoot: "agent"`. */
+  /** How long after its expiry a certificate can be renewed: 366 days by default, which is the most. */
   readonly graceSeconds?: number | undefined;
   /** Registers the fleet even if its lifetime and quota rule out X.509 certificates. */
   readonly compactOnly?: boolean | undefined;
-  /** False forbids enrolment by EST or PKCS#10, and new keys that only a TLS handshake authorises. */
+  /**
+   * Permits or forbids enrolment by EST, CoAP or PKCS#10, and new keys that only a TLS handshake authorises. By default
+   * it is permitted only if the batch has such devices, certificates or pre-shared keys.
+   */
   readonly csr?: boolean | undefined;
 }
 

@@ -9,11 +9,13 @@ import { batchPath, provisioningContext } from "../batches.js";
 import { appendToFleet, completeRegistration, foundFleet, termsOf } from "../registration.js";
 import { conflict, expectWhole, isWithin } from "../requests.js";
 import type { RegistrarSession } from "../session.js";
+import { tightenFounded } from "../unasked-tightening.js";
 import type { RegisterRequest, RegisterResult } from "./register-types.js";
 
 /**
- * Registers a batch, completes its deliveries, and sends its keys and names to the validators. A repeated call pays
- * nothing, and completes an interrupted one.
+ * Registers a batch, completes its deliveries, and sends its keys and names to the validators. For a new fleet, it then
+ * waits until the registration is final, and tightens the fleet. A repeated call pays nothing, and completes an
+ * interrupted one.
  * @throws SwarmkeepError `no-batch`, `base-moved`, `no-grant`, `grant-used-up`, `no-such-fleet`, `x509-not-offered`,
  *   `scope-overlap`, `option-unused`, `compromised-key`, `folder-locked`, `folder-outdated`; errors of the ledger
  * @example
@@ -26,7 +28,16 @@ import type { RegisterRequest, RegisterResult } from "./register-types.js";
  * (await register(session, { batch: "meters-2", fleet })).gasUsed; // => null
  * ```
  */
-export async function register(session: RegistrarSession, request: RegisterRequest): Promise<RegisterResult> {
+export function register(session: RegistrarSession, request: RegisterRequest): Promise<RegisterResult> {
+  return session.inSteps(async (steps) => {
+    const result = await putOnLedger(steps, request);
+    if (request.fleet !== undefined) return result;
+    return { ...result, warnings: [...result.warnings, ...(await tightenFounded(steps, request.batch, result))] };
+  });
+}
+
+/** @internal The part of `register` that needs a folder turn. Its caller has to tighten a new fleet. */
+export async function putOnLedger(session: RegistrarSession, request: RegisterRequest): Promise<RegisterResult> {
   const { batch: name, fleet } = request;
   const terms = termsOf(request.terms ?? {});
   if (fleet !== undefined) expectWhole(fleet, "fleet");

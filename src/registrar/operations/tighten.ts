@@ -27,7 +27,8 @@ export type TightenResult = {
 
 /**
  * Tightens a fleet permanently: a TLS handshake no longer replaces an agent's key, and first-boot codes work only in
- * first-boot batches.
+ * first-boot batches. `register`, `onboard` and `fleet run` do so by themselves. Call it to end the wait of an older
+ * fleet whose EST clients this locks out.
  * @throws SwarmkeepError `no-such-fleet`, `not-registrar`, `too-few-parts`, `too-few-validators`
  * @example
  * ```ts

@@ -224,7 +224,9 @@ describe("the inventory of a registrar", () => {
       "devices      1; nothing was stored (--dry-run)",
       "",
     ]);
-    expect((await provision("--inventory", file, "--column", "key=none")).stdout).to.contain("generated here: ed25519");
+    const keyless = ["--inventory", file, "--column", "key=none"];
+    expect((await provision(...keyless)).stdout).to.contain("made at first boot");
+    expect((await provision(...keyless, "--join", "identity-key")).stdout).to.contain("generated here: ed25519");
     for (const [code, ...words] of [
       ["conflicting-option", "--inventory", file, "--identity-keys", "1"],
       ["conflicting-option", "--inventory", file, "--join", "pre-shared-key"],

@@ -1,4 +1,4 @@
-/** A registrar on a ledger in this process. Stubs of the validators sign revocations and settings, and accept all uploads. */
+/** A registrar on a ledger in this process. Stubs of the validators sign revocations, settings and tightenings, and accept all uploads. */
 import { join } from "node:path";
 import { mock } from "node:test";
 
@@ -16,6 +16,7 @@ import type { Validators } from "../../../src/ca/client/swarm-signature.js";
 import { decodeRevokeRequest } from "../../../src/ca/core/messages.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
 import { revocationDigest, revocationEntries } from "../../../src/ca/core/revocation.js";
+import { decodeTightening, decodeTighteningRequest, tighteningDigest } from "../../../src/ca/core/tightening.js";
 import { encodePartialAnswer } from "../../../src/committee/core/api.js";
 import { FleetRecord } from "../../../src/fleet/fleet-record.js";
 import { createRegistrarFolder } from "../../../src/fleet/registrar-folder.js";
@@ -51,18 +52,29 @@ export async function openWorld(parameters?: Parameters<typeof withFleet>[2]) {
   /** The devices that have a certificate, and those whose revocation the committee refuses. */
   const [enrolled, unsigned] = [new Set<number>(), new Set<number>()];
 
-  const profiles = new ProfileMembers(await session.connected(async ({ ledger }) => ledger.separator("fleets")));
+  const fleetsDomain = await session.connected(async ({ ledger }) => ledger.separator("fleets"));
+  const profiles = new ProfileMembers(fleetsDomain);
+  /** The fleets whose record the members have, and whether they refuse further ones. */
+  const tightening = { fleets: new Set<number>(), isRefused: false };
+  const refusal = () => refused("stub", "the stub refuses this request", "Try again in a minute.");
+  const signed = (seat: number, digest: Uint8Array) => ({
+    body: encodePartialAnswer({ seat, partial: blstBls.sign(GROUP_SECRET, digest), evidence: new Uint8Array(64) }),
+  });
 
   async function request(seat: number, { path: route, body }: ClientRequest) {
     const ofProfile = profiles.answer(seat, route, body as Uint8Array);
     if (ofProfile !== undefined) return { body: ofProfile };
-    if (route !== CA_PATH.revoke) return { body: encodeCbor(route.startsWith(CA_PATH.tightenedFleets) || null) };
+    if (route === CA_PATH.tighten)
+      return signed(seat, tighteningDigest(fleetsDomain, decodeTighteningRequest(body as Uint8Array)));
+    if (route === CA_PATH.tightenedFleets) {
+      if (tightening.isRefused) throw refusal();
+      tightening.fleets.add(decodeTightening(body as Uint8Array).fleetId);
+    } else if (route.startsWith(CA_PATH.tightenedFleets))
+      return { body: encodeCbor(tightening.fleets.has(Number(route.split("/").at(-1)))) };
+    if (route !== CA_PATH.revoke) return { body: encodeCbor(null) };
     const asked = decodeRevokeRequest(body as Uint8Array);
-    if (asked.by !== "registrar" || asked.indexes.some((one) => unsigned.has(one)))
-      throw refused("stub", "the stub refuses this request", "Try again in a minute.");
-    const digest = revocationDigest(domain, revocationEntries(asked.indexes), asked.reason, asked.expiry);
-    const partial = blstBls.sign(GROUP_SECRET, digest);
-    return { body: encodePartialAnswer({ seat, partial, evidence: new Uint8Array(64) }) };
+    if (asked.by !== "registrar" || asked.indexes.some((one) => unsigned.has(one))) throw refusal();
+    return signed(seat, revocationDigest(domain, revocationEntries(asked.indexes), asked.reason, asked.expiry));
   }
   const blsKey = blstBls.publicKey(GROUP_SECRET);
   const seats = await session.connected(({ ledger }) => ledger.contracts.groupKeys.committee());
@@ -87,5 +99,5 @@ export async function openWorld(parameters?: Parameters<typeof withFleet>[2]) {
     await served.close();
     await removeScratchFolders();
   }
-  return { mesh, session, enrolled, unsigned, profiles, close };
+  return { mesh, session, enrolled, unsigned, profiles, tightening, close };
 }
