@@ -71,7 +71,7 @@ static const remedy REFUSALS[] = {
      "The token was used for another key. If by a stranger, tell the registrar. Otherwise " NEW_TOKEN},
     {"wrong-code", REFUSED, "If the token has expired or was replaced, " NEW_TOKEN},
     {"grace-over", REFUSED, "If this persists, the certificate expired too long ago: " NEW_TOKEN},
-    {"generation-old", REFUSED, "If this persists, the device has missed a re-key: " NEW_TOKEN},
+    {"generation-old", REFUSED, "If this persists, the validators cannot confirm its key: " NEW_TOKEN},
     {"revoked", REFUSED, ASK_REGISTRAR},
     {"on-hold", REFUSED, ASK_REGISTRAR},
     {"quota-exceeded", REFUSED, "Wait for the fleet's next period; `run` does so itself."},

@@ -148,7 +148,8 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
   reportReenrolments(issued.reenrolments, member.metrics, host.log);
   // Until it signs, a validator may not have begun the handover that completes its record.
   const recordReach = (): number => (signingStatus.signer === undefined ? 0 : inheritance.recordReaches);
-  const forDevices = { ...stores, revoking, naming: est.naming, firstBootCodes: est.firstBoot, fleetIssuers, identity };
+  const { naming, firstBoot: firstBootCodes, retired } = est;
+  const forDevices = { ...stores, revoking, naming, firstBootCodes, retired, fleetIssuers, identity };
   const topics = {
     [FROST_KIND.member]: memberTopic({ signingStatus, meshId, issued, inheritance, nowSeconds }),
     ...relayedTopics(agentIssuing(member, forDevices)),

@@ -1,4 +1,4 @@
-/** Proves to the validators that a batch makes its keys at first boot, for tightened fleets and for `mesh rekey`. */
+/** Proves to the validators that a batch makes its keys at first boot, for tightened fleets and for renewals after a re-key. */
 import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
 import { ifValid } from "../ca/client/roots/ledger-roots.js";
 import type { Validators } from "../ca/client/swarm-signature.js";

@@ -9,6 +9,7 @@ import { delimiter, dirname, join } from "node:path";
 import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
+import { decodeDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { follow } from "../docs/guides/follow.js";
 import { SMALL_DEVICES } from "../docs/guides/pages.js";
@@ -20,6 +21,7 @@ import { FAULT_NAMES, FaultyRelay } from "../embedded/faulty-relay.js";
 import { LyingMember } from "../embedded/lying-member.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { type Ran, run, withTool } from "../tools.js";
+import { clockAhead } from "./mesh-clock.js";
 import { OWN_CONTEXTS, succeed } from "./processes.js";
 import { stopEveryUp, up } from "./up-process.js";
 import { eventually } from "./waiting.js";
@@ -274,6 +276,35 @@ withTool("cmake", "swarmkeep-lite", () =>
         const { code, stderr } = await lite(NAME, ...once(NAME), proxy);
         return (code === 4 && stderr.includes("the revocation list names this device")) || undefined;
       });
+    });
+
+    it("both agents renew by themselves after they were off for a re-key and the weekend", async () => {
+      await addFleet("sleepers", ["Serial number", "small", "large"], "--class=1");
+      const node = (words: string[], clock = {}): Promise<string> =>
+        succeed([...words, "--data", file("large")], clock);
+      await until("small", joining("small"));
+      await until("small", once("small"));
+      await eventually("the Node agent joins", () => node(["device", ...joining("large")]));
+      await eventually("it has its files", () => node(["device", ...once("large")]));
+      const certificateOf = (name: string) => decodeDeviceCertificate(new Uint8Array(leafOf(name).raw));
+      const wanted = ["small", "large"].map(certificateOf).map(({ key, generation }) => ({
+        key,
+        generation: generation + 1,
+        deviceClass: 1,
+      }));
+
+      rmSync(file("rekey.json"), { force: true });
+      await decide("rekey");
+      const rekeyed = new RegExp(`generation +${wanted[0]?.generation}\\b`);
+      await eventually("it has new keys", async () => rekeyed.exec(await as("operator", "mesh", "status"))?.[0], 300);
+      await eventually("the root certifies them", () => as("operator", "mesh", "certify"));
+      await stopEveryUp();
+      const monday = clockAhead(3 * 86_400);
+      await up(["--data", mesh, "--rotate", "1d"], monday);
+
+      await eventually("the Node agent renews", () => node(["device", ...once("large")], monday), 300);
+      await until("small", once("small"), () => certificateOf("small").generation === wanted[0]?.generation);
+      for (const [i, name] of ["small", "large"].entries()) expect(certificateOf(name)).to.deep.include(wanted[i]);
     });
   }),
 );

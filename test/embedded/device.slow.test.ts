@@ -35,6 +35,7 @@ import {
 import { edited } from "../../scripts/tooling/docs/vectors/x509-objects.js";
 import { type CborValue, decodeCbor, encodeCbor } from "../../src/base/encoding/cbor.js";
 import { extension } from "../../src/base/encoding/x509/x509.js";
+import { decodeCertificate } from "../../src/ca/core/certificate.js";
 import { decodeRequest } from "../../src/ca/core/request.js";
 import { decodeDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
 import { type Driver, withDriver } from "./driver.js";
@@ -275,6 +276,23 @@ describe("a device of the C library", () => {
         const { leaf, ...rest } = await identity();
         expect(leaf?.generation).to.equal(2);
         expect(rest).to.deep.include({ standing: GOOD, above: [CROSS_2], anchors: [mesh.authority] });
+      });
+    }
+
+    for (const hasRestarted of [true, false]) {
+      it(`a device that joined by a code renews after it has been ${hasRestarted ? "off" : "asleep"} for months and two re-keys`, async () => {
+        await joined();
+        const successions = [succession(FIRST, SECOND, mesh.now + DAY), succession(SECOND, THIRD, mesh.now + 50 * DAY)];
+        mesh.milliseconds += 100_000 * DAY;
+        Object.assign(mesh, { keys: THIRD, cross: cross(ROOT, THIRD) });
+        mesh.bundle = bundle({ crosses: [CROSS_1, mesh.cross], list: committeeAt(THIRD, mesh.now), successions });
+        if (hasRestarted) await restart();
+        expect(await mesh.run(60)).to.equal("ok");
+        const { request } = decodeRequest(mesh.requests.findLast(({ path }) => path === CERTIFICATE)!.body);
+        expect("certificate" in request && decodeCertificate(request.certificate).generation).to.equal(1);
+        const { leaf, ...rest } = await identity();
+        expect(leaf?.generation).to.equal(3);
+        expect(rest).to.deep.include({ standing: GOOD, above: [mesh.cross], anchors: [mesh.authority] });
       });
     }
 

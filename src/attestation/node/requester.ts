@@ -8,10 +8,11 @@ import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { checkCertificateSignature, decodeCertificate } from "../../ca/core/certificate.js";
 import { expectCodeKey } from "../../ca/core/first-boot.js";
 import { type IssuanceLedger, checkRenewal, expectDevice, expectRegistered } from "../../ca/core/issuance-rules.js";
+import { toRenew } from "../../ca/core/renewed-certificate.js";
 import type { RequestTrust } from "../../ca/core/request-check.js";
 import { certifiedKeyProof } from "../../ca/core/request.js";
 import type { AgentProofs } from "../../ca/node/published.js";
-import { keysOfCertificate } from "../../committee/core/succession.js";
+import { isReplaced } from "../../committee/core/succession.js";
 import {
   type AttestationClaim,
   type AttestationRequest,
@@ -30,13 +31,16 @@ interface Known extends AgentProofs {
 }
 
 /** In a fleet with an appraisal policy, a certificate counts for as long as it can be renewed. */
-function byCertificate(encoded: Uint8Array, { trust, ledger, now, checks, lateRenewalUntil }: Known): AttestedSubject {
+function byCertificate(encoded: Uint8Array, known: Known): AttestedSubject {
+  const { trust, ledger, now, checks, lateRenewalUntil, retired } = known;
   const certificate = decodeCertificate(encoded);
-  const { index, key, notBefore, expires } = certificate;
-  const device = now >= notBefore && now < expires ? undefined : ledger.deviceAt(index);
+  const { index, key, generation, notBefore, expires } = certificate;
+  const isValid = now >= notBefore && now < expires && !isReplaced(generation, trust, now);
+  const device = isValid ? undefined : ledger.deviceAt(index);
   if (device?.appraisal === undefined) return signerOf(encoded, trust, now, checks);
-  checkCertificateSignature(certificate, { ...trust, keys: keysOfCertificate(certificate, trust, now) }, checks);
-  checkRenewal(certificate, { device, now }, lateRenewalUntil?.(index));
+  const { keys, renewed } = toRenew(certificate, { ...trust, retired }, now);
+  checkCertificateSignature(certificate, { ...trust, keys }, checks);
+  checkRenewal(renewed, { device, now }, lateRenewalUntil?.(index));
   return { index, key, enrolment: undefined };
 }
 

@@ -3,7 +3,7 @@
  * placeholder for a key. A batch has that placeholder for all of its devices, or for none.
  */
 import { decodeCbor, encodeCbor } from "../../base/encoding/cbor.js";
-import { bytes, list, tuple, uint } from "../../base/encoding/reader.js";
+import { bytes, tuple, uint } from "../../base/encoding/reader.js";
 import { NO_KEY } from "./first-boot.js";
 import { type ManifestProof, checkManifest } from "./manifest.js";
 import { type Enrolment, MAXIMUM_PATH_LENGTH } from "./request.js";
@@ -33,13 +33,4 @@ export function encodeFirstBootProof({ base, salt, deviceClass, path }: FirstBoo
 export function decodeFirstBootProof(encoded: Uint8Array): FirstBootProof {
   const limits = { maximumLength: MAXIMUM_FIRST_BOOT_PROOF_LENGTH, maximumDepth: 1 };
   return readProof(decodeCbor(encoded, "firstBootProof", limits), "firstBootProof");
-}
-
-/** Number of batches in a full page of a validator's list, after which a reader asks for more. */
-export const BATCHES_PER_PAGE = 1_024;
-
-/** Decodes the first device index of each batch. @throws Refusal `malformed` */
-export function decodeFirstBootBatches(encoded: Uint8Array): number[] {
-  const limits = { maximumLength: 3 + 9 * BATCHES_PER_PAGE, maximumDepth: 1 };
-  return list(uint(), 0, BATCHES_PER_PAGE)(decodeCbor(encoded, "batches", limits), "batches");
 }

@@ -38,7 +38,8 @@ export function foreignGroupOf(
 }
 
 /**
- * Checks a scope that the device has chosen: one that no verified certificate or code in its request states.
+ * Checks a scope that the device has chosen: one that no code in its request states, and no certificate of the
+ * current group keys.
  * @throws SwarmkeepError `scope-not-allowed`
  */
 export function checkChosenScope({ request, device, ledger }: IssuanceContext, known: KnownScopes): void {

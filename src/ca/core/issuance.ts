@@ -137,9 +137,11 @@ export function judgeDecodedRequest(
 
   const { certificate, renewed } = checkRequestWithCodes(signed, trust, checks, memory);
   if (renewed !== undefined) checkRenewal(renewed, context, trust.lateRenewalUntil?.(request.index));
-  // `checkRequestWithCodes` has compared the scope with that of a first-boot code.
+  // `checkRequestWithCodes` has compared the scope with that of a first-boot code. Retired keys prove no scope.
   const isProven =
-    request.kind === REQUEST_KIND.enrol ? request.ticket !== undefined : renewed?.scope === request.scope;
+    request.kind === REQUEST_KIND.enrol
+      ? request.ticket !== undefined
+      : renewed?.generation === trust.generation && renewed.scope === request.scope;
   if (!isProven) checkChosenScope(context, trust);
   const { x509Names, attestation } = request;
   if (attestation !== undefined)

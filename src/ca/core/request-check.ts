@@ -24,10 +24,10 @@ import {
 } from "./request.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
-import { keysOfCertificate } from "../../committee/core/succession.js";
+import { type RenewalTrust, toRenew } from "./renewed-certificate.js";
 import { type VerifierTime, verifierTime } from "../../base/statements/verifier-time.js";
 
-export interface RequestTrust extends CertificateTrust {
+export interface RequestTrust extends CertificateTrust, RenewalTrust {
   readonly meshId: Uint8Array;
   /** Looks up first-boot codes. If omitted, all codes are rejected. */
   readonly findCode?: FindCode | undefined;
@@ -106,8 +106,7 @@ function checkSubject(
     else checkManifest({ ...enrolment, index }, enrolment, memory?.nodes);
     return { signer: enrolment.key, deviceClass: enrolment.deviceClass, renewed: undefined };
   }
-  const renewed = decodeCertificate(request.certificate);
-  const keys = keysOfCertificate(renewed, trust, now);
+  const { keys, renewed } = toRenew(decodeCertificate(request.certificate), trust, now);
   if (renewed.index !== request.index) {
     throw new Refusal(
       "not-listed",

@@ -16,11 +16,12 @@ const URGENT_PART = 1 / 6;
  */
 function canWait(
   { generation, notBefore, expires }: CertificateFields,
-  former: GenerationTrust["former"],
+  { generation: current, former }: Pick<GenerationTrust, "generation" | "former">,
   now: number,
 ): boolean {
   if (now >= expires - URGENT_PART * (expires - notBefore)) return false;
-  return former?.generation !== generation || now < former.since + (1 - URGENT_PART) * TRANSITION_SECONDS;
+  if (generation === current) return true;
+  return former?.generation === generation && now < former.since + (1 - URGENT_PART) * TRANSITION_SECONDS;
 }
 
 /**
@@ -35,7 +36,7 @@ export function checkUncertifiedX509(
   now: number,
 ): void {
   const details = { uncertified: trust.generation };
-  if (renewed !== undefined && canWait(renewed, trust.former, now)) {
+  if (renewed !== undefined && canWait(renewed, trust, now)) {
     throw new SwarmkeepError("the root CA has not certified the group keys yet, so they sign no X.509 certificate", {
       kind: "refused",
       code: "keys-not-certified",
@@ -55,8 +56,8 @@ export function checkUncertifiedX509(
 /** Returns whether a request has to do without the X.509 form: the keys are uncertified, and it cannot wait. */
 export function lacksX509(
   renewed: CertificateFields | undefined,
-  { isUncertified, former }: Pick<GenerationTrust, "former"> & { readonly isUncertified?: boolean },
+  trust: Pick<GenerationTrust, "generation" | "former"> & { readonly isUncertified?: boolean },
   now: number,
 ): boolean {
-  return isUncertified === true && (renewed === undefined || !canWait(renewed, former, now));
+  return trust.isUncertified === true && (renewed === undefined || !canWait(renewed, trust, now));
 }

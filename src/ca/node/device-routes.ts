@@ -38,6 +38,7 @@ export interface DeviceRouteOptions extends Pick<Stores, "heads" | "files" | "li
   readonly revoking: RevokingOptions;
   readonly naming: Naming;
   readonly firstBootCodes: NonNullable<IssueOptions["codes"]>;
+  readonly retired: NonNullable<IssueOptions["retired"]>;
   readonly fleetIssuers: {
     ofDevice(index: number): { readonly issuer: IssuerName } | undefined;
     /** Returns the response headers that name the default issuer of the requesting device's fleet. */
@@ -56,13 +57,14 @@ const LIST_BODY_BYTES = 1 << 20;
 /** Returns the dependencies that a member needs to validate certificate requests from device agents. */
 export function agentIssuing(
   { issuing, term, bls }: IssuingHost,
-  { naming, firstBootCodes, fleetIssuers, roots }: DeviceRouteOptions,
+  { naming, firstBootCodes, retired, fleetIssuers, roots }: DeviceRouteOptions,
 ): SmallDeviceOptions {
   return {
     ...issuing,
     bls,
     members: () => term().expectOffice().signing,
     codes: firstBootCodes,
+    retired,
     namingOf: (index) => naming.of(index),
     lateRenewalUntil: naming.lateRenewalUntil,
     givenScopeOf: naming.givenScopeOf,

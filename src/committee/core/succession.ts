@@ -139,6 +139,16 @@ export function isInTransition({ since }: FormerKeys, now: number): boolean {
   return now < since + TRANSITION_SECONDS;
 }
 
+/**
+ * Returns the earliest generation from which only re-keys have led to `newest`: the first one, or that of a recovery.
+ * @param hasSuccession whether the previous keys have signed a generation
+ */
+export function firstLinkedGeneration(newest: number, hasSuccession: (generation: number) => boolean): number {
+  let first = newest;
+  while (hasSuccession(first)) first--;
+  return first;
+}
+
 /** The keys of one generation, and their certification. */
 export interface KnownGeneration {
   readonly generation: number;

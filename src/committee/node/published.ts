@@ -25,7 +25,13 @@ export { standingOf } from "./network/standing.js";
 export { pollMembers } from "./network/polling.js";
 export { type SignerCheck, expectOfRegistrar, recover, signerCheck } from "./network/registrar-message.js";
 export { type Committee, officeName, seatOf } from "./office/committee.js";
-export { type CommitteeTrust, committeeTrust, formerKeys, successionsOf } from "./office/generations.js";
+export {
+  type CommitteeTrust,
+  committeeTrust,
+  formerKeys,
+  keysOfGeneration,
+  successionsOf,
+} from "./office/generations.js";
 export { notInOffice } from "./office/not-in-office.js";
 export type { InOfficeParts, TermHooks } from "./office/office.js";
 export { rotationPhase } from "./office/rotation.js";

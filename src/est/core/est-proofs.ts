@@ -16,7 +16,7 @@ import type { CertificateRequest } from "../../ca/core/x509/pkcs10.js";
 import { Refusal } from "../../base/encoding/refusal.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
 import type { DeviceSignatures } from "../../base/encoding/signatures.js";
-import { keysOfCertificate } from "../../committee/core/succession.js";
+import { toRenew } from "../../ca/core/renewed-certificate.js";
 import { checkSignedBySwarm } from "../../ca/core/x509/x509-authority.js";
 import { type DeviceCertificate, decodeDeviceCertificate } from "../../ca/core/x509/x509-leaf.js";
 import { meshLabel } from "../../base/encoding/x509/x509-names.js";
@@ -136,8 +136,8 @@ export function subjectOf<Code extends EnrolmentCode>(
 type ContextOf = (device: { readonly index: number; readonly scope: string }) => IssuanceContext;
 
 /**
- * Returns the content of a device certificate signed by the committee, of a valid generation, also if it has expired.
- * @throws Refusal
+ * Returns the content of a device certificate signed by the committee, as it counts for a renewal, also if it has expired.
+ * @throws Refusal; the errors of `toRenew`
  */
 export function signedCertificate(
   encoded: Uint8Array,
@@ -152,8 +152,9 @@ export function signedCertificate(
       field: "certificate.issuer",
     });
   }
-  checkSignedBySwarm(x509, keysOfCertificate(certificate, trust, now).ed25519, signatures, "certificate");
-  return certificate;
+  const { keys, renewed } = toRenew(certificate, trust, now);
+  checkSignedBySwarm(x509, keys.ed25519, signatures, "certificate");
+  return renewed;
 }
 
 /** Renewal: the request is for the current certificate's key, signed by it, or sent after a handshake with it. */
@@ -179,6 +180,7 @@ function byCertificate<Code extends EnrolmentCode>(
   // such renewals by leaving the join method `csr` out of the fleet's policy.
   if (!isBound) checkJoinMethod(JOIN_METHOD.csr, context);
   checkRenewal(current, context, trust.lateRenewalUntil?.(index));
+  if (current.generation !== trust.generation) checkChosenScope(context, trust);
   // The first two names are standard for every device; the others were requested once, and remain.
   const renewal = { names: current.names.slice(2), renewed: current, isKeyAgreed };
   return { context, deviceClass, ...renewal, code: undefined, ...(proven && { handshake: proven }) };

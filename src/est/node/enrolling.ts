@@ -54,6 +54,7 @@ import type { ForwardedNames } from "../../ca/core/names/device-names.js";
 import { type CertificateToSign, prepareSignature } from "../../ca/node/issuing/pipeline.js";
 import { fingerprintOf } from "../../ca/node/record/certificate-log.js";
 import { deviceInForeignGroup } from "../../ca/core/foreign-groups.js";
+import type { RetiredCertificates } from "../../ca/core/renewed-certificate.js";
 import { renewalOrigin } from "../../ca/node/record/details.js";
 import { certificateOf, isMark } from "../../ca/record/entries.js";
 import { type Origin, codeReference } from "../../ca/record/notes.js";
@@ -74,6 +75,7 @@ export interface EnrollingOptions extends IssuingOptions, UseRecords, AgentKeyOp
   readonly naming: Naming;
   readonly factory: FactoryKeyStore;
   readonly firstBootBatches: FirstBootBatches;
+  readonly retired: RetiredCertificates;
 }
 
 /**
@@ -151,7 +153,7 @@ function authorisationOf(
 }
 
 function rulesOf(
-  { context, signingStatus, proofs, nodes, codes, factory, naming, issued, nowSeconds }: EnrollingOptions,
+  { context, signingStatus, proofs, nodes, codes, factory, naming, issued, retired, nowSeconds }: EnrollingOptions,
   hostNamesOf: EstRules<OpenCode>["hostNamesOf"] = () => REFUSED,
 ): EstRules<OpenCode> {
   const { committee, signer, projection, finalised, expectIssued } = signingStatus.inOffice();
@@ -162,6 +164,7 @@ function rulesOf(
       crlUrl: neededAuthority(projection, committee.generation).facts.crlUrl,
       lateRenewalUntil: naming.lateRenewalUntil,
       givenScopeOf: naming.givenScopeOf,
+      retired,
       hasHeldScope: (index, scope) => issued.certificates.hasScope(index, scope),
     },
     ledger: issuanceLedger(projection, finalised),

@@ -1,12 +1,12 @@
 /**
  * Confines the first-boot codes of a tightened fleet to its first-boot batches. An agent sends the proof for its batch.
- * An EST client cannot, so validators also replicate the proofs that registrars upload. `mesh rekey` counts by these.
+ * An EST client cannot, so validators also replicate the proofs that registrars upload. These also show a batch's class,
+ * for renewals after a re-key.
  */
 import { encodeCbor } from "../../base/encoding/cbor.js";
 import { indexParameter } from "../../base/net/parameters.js";
 import { refused } from "../../base/statements/errors.js";
 import {
-  BATCHES_PER_PAGE,
   type FirstBootProof,
   MAXIMUM_FIRST_BOOT_PROOF_LENGTH,
   checkFirstBootBatch,
@@ -22,6 +22,9 @@ import type { RecordKind } from "../../ca/node/replication/replicated-store.js";
 import type { CalledRoute, MemberHost } from "../../committee/node/published.js";
 import type { Projection } from "../../ledger/projection.js";
 import type { TightenedFleets } from "./tightened-fleets.js";
+
+/** Number of batches in a full page of the list, after which a reader asks for more. */
+const BATCHES_PER_PAGE = 1_024;
 
 export interface FirstBootBatchesOptions {
   readonly folder: string;
@@ -72,6 +75,12 @@ export class FirstBootBatches {
     );
   }
 
+  /** Returns the class of a device's batch; undefined unless that is a proven first-boot batch. */
+  classOf(index: number): number | undefined {
+    const batch = this.#options.projection.batchOf(BigInt(index));
+    return batch && this.store.find(String(batch.base))?.record.deviceClass;
+  }
+
   route(): CalledRoute {
     // A proof costs a few hashes, and a batch has only one, so uploads leave the limit of costly requests to the codes.
     const admit = batchUploads({ projection: this.#options.projection, limited: () => undefined });
@@ -86,7 +95,7 @@ export class FirstBootBatches {
     };
   }
 
-  /** Lists the bases of the proven batches from an index on, since the ledger cannot tell them from others. */
+  /** Lists the bases of the proven batches from an index on. `mesh rekey` of 0.7.0 asks for them. */
   listRoute(limited: MemberHost["limited"], expectReady: () => Promise<void>): CalledRoute {
     return {
       method: "GET",

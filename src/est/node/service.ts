@@ -53,6 +53,7 @@ import {
 } from "../../ca/core/names/device-page.js";
 import { enrolWithTwin, type Enrol } from "./twin-enrolment.js";
 import { authoritiesUnderCompany } from "../../ca/core/company/company-chain.js";
+import { retiredCertificates } from "../../ca/node/record/retired-certificates.js";
 import { noCompanyChain } from "../../ca/node/roots/root-document.js";
 import { TightenedFleets } from "./tightened-fleets.js";
 import { IssuerEnds } from "./issuer-ends.js";
@@ -76,6 +77,7 @@ export interface EstServiceOptions
       | "naming"
       | "factory"
       | "firstBootBatches"
+      | "retired"
       | "tightened"
     > {
   readonly folder: DataFolder;
@@ -114,6 +116,7 @@ export class EstService {
   readonly naming: Naming;
   readonly factory: FactoryKeyStore;
   readonly firstBootBatches: FirstBootBatches;
+  readonly retired: EnrollingOptions["retired"];
   readonly tightened: TightenedFleets;
   readonly settings: SettingsStore;
   /** Signs on another member's request. */
@@ -139,6 +142,7 @@ export class EstService {
     this.naming = options.naming;
     this.factory = options.factory;
     this.firstBootBatches = options.firstBootBatches;
+    this.retired = options.retired;
     this.tightened = options.tightened;
     this.topic = estTopic(options);
     this.#options = options;
@@ -189,6 +193,13 @@ export class EstService {
     replication.add(profileCells.store, batchScopes.store);
     const pages = { serials, commonNames, lateRenewals, dnsNames, addresses, profileCells, batchScopes };
     const naming = new Naming({ ...options, ...pages, hostNames, settings });
+    const retired = retiredCertificates({
+      projection: ledger.projection,
+      certificates: options.issued.certificates,
+      coverage: options.coverage,
+      replication,
+      provenClassOf: (index) => firstBootBatches.classOf(index),
+    });
     const proofs = rememberingValid(options.checks.device);
     return new EstService({
       ...options,
@@ -203,6 +214,7 @@ export class EstService {
       naming,
       factory,
       firstBootBatches,
+      retired,
       tightened,
       settings,
       issuerEnds: new IssuerEnds(options),

@@ -2,9 +2,10 @@
 import { fromHex0x } from "../../base/encoding/hex.js";
 import { decodeX509Certificate } from "../../base/encoding/x509/x509.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { RECOVERY_LAG_SECONDS } from "../../ca/core/renewed-certificate.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import { readMeshState } from "../../committee/client/mesh-state.js";
-import { isInTransition } from "../../committee/core/succession.js";
+import { type GenerationTrust, firstLinkedGeneration, isInTransition } from "../../committee/core/succession.js";
 import { policyOf } from "../../fleet/fleet-policy.js";
 import { FleetRecord, type IssuedCertificate } from "../../fleet/fleet-record.js";
 import { isHistoryMissing } from "../../ledger/pruning.js";
@@ -16,7 +17,7 @@ type LastCertificate = Pick<IssuedCertificate, "notBefore" | "expires">;
 export interface Standing extends Pick<StoredToken, "generation" | "issuer"> {
   readonly now: number;
   readonly graceSeconds: number;
-  /** Certificates from before this time have group keys that validators no longer accept. */
+  /** Certificates from before this time can no longer be renewed, because of a recovery. */
   readonly keysSince: number;
   /** Each device's newest certificate. */
   readonly certificates: ReadonlyMap<number, LastCertificate>;
@@ -40,9 +41,10 @@ export async function readStanding({
   groupKeys,
   issuer,
 }: Issuing): Promise<Standing> {
-  const [now, { generation, former }] = [seconds(systemClock), groupKeys];
-  const oldest = BigInt(former !== undefined && isInTransition(former, now) ? former.generation : generation);
-  const keysSince = oldest === 1n ? 0 : await inOfficeSince(ledger, oldest);
+  const [now, { generation }] = [seconds(systemClock), groupKeys];
+  const { successions } = (await readMeshState(ledger, { contracts: ["groupKeys", "generations"] })).projection;
+  const first = firstLinkedGeneration(generation, (later) => successions.has(BigInt(later)));
+  const keysSince = first === 1 ? 0 : renewableSince(groupKeys, first, await inOfficeSince(ledger, BigInt(first)), now);
   const certificates = new Map<number, LastCertificate>();
   const record = new FleetRecord({ ledger, wallet: turn.registrar.wallet, fleetId });
   try {
@@ -53,6 +55,20 @@ export async function readStanding({
   }
   const { graceSeconds } = await policyOf(ledger, fleetId);
   return { now, graceSeconds, keysSince, certificates, generation, issuer };
+}
+
+/**
+ * Returns the start of the earliest certificates that members still renew after a recovery.
+ * @param first the generation that the recovery has made
+ */
+export function renewableSince(
+  { generation, former }: GenerationTrust,
+  first: number,
+  recovered: number,
+  now: number,
+): number {
+  const isAccepted = first === generation || (first === former?.generation && isInTransition(former, now));
+  return isAccepted ? recovered : recovered + RECOVERY_LAG_SECONDS;
 }
 
 /** Returns when a generation of group keys took office, in seconds since 1970. */

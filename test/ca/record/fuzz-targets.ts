@@ -1,5 +1,4 @@
 import { encodeCbor } from "../../../src/base/encoding/cbor.js";
-import { decodeFirstBootBatches } from "../../../src/ca/core/first-boot-batch.js";
 import * as reports from "../../../src/ca/core/crl-reports.js";
 import { claimEntry } from "../../../src/ca/record/entries.js";
 import * as pages from "../../../src/ca/record/pages.js";
@@ -44,7 +43,6 @@ export function recordTargets(): FuzzTarget[] {
       pages.decodeHandoverRequest,
       pages.encodeHandoverRequest,
     ),
-    fuzzTarget("decodeFirstBootBatches", [encodeCbor([0, 512])], decodeFirstBootBatches, encodeCbor),
     fuzzTarget(
       "decodeRecordQuery",
       [null, new Uint8Array(16)].map((serial) =>

@@ -34,6 +34,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { NOW, ed25519Holder, meshId, seed } from "../../ca/core/fixtures.js";
 import { PASSPHRASE, expectFailure, keySecret } from "../device-fixture.js";
 import { TestMesh, checks, refused } from "../mesh-fixture.js";
+import { recordRetired } from "../retired-record.js";
 
 const CODE = "the code";
 const SESSION = { audience: "gate 7", sessionKey: seed("session key"), challenge: seed("challenge") };
@@ -144,6 +145,18 @@ describe("attestation with a key that a device has made", () => {
     await expectFailure(agent.attest((await agent.evidence()).source), "grace-over");
     lateUntil = agent.now() + 600;
     expect((await agent.renew()).notBefore).to.equal(agent.now());
+  });
+
+  it("a device without a manifest key attests and renews after it has missed the day after a re-key", async () => {
+    await open();
+    const certificate = await agent.enrol();
+    await mesh.rekey();
+    mesh.clock.milliseconds += 3 * 86_400_000;
+    mesh.nextHead();
+    lateUntil = Infinity;
+    const retired = recordRetired(mesh, certificate);
+    letMembersAttest(mesh, undefined, { lateRenewalUntil: () => lateUntil, retired });
+    expect(await agent.renewIfDue()).to.deep.include({ key: certificate.key, generation: 2 });
   });
 
   it("gives no record for a forged certificate that has expired", async () => {

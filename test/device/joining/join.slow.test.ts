@@ -19,6 +19,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { withoutDiskSynchronisation } from "../../savings.js";
 import { PASSPHRASE, expectFailure, makeDevice } from "../device-fixture.js";
 import { TestMesh, checks, refused } from "../mesh-fixture.js";
+import { recordRetired } from "../retired-record.js";
 import { TOKEN_SECONDS, listedToken, tokenWithCode } from "./tokens.js";
 
 describe("a device with a join token", () => {
@@ -178,6 +179,22 @@ describe("a device with a join token", () => {
     mesh.rotate();
     await mesh.rekey();
     expect((await joined(token)).certificate.generation).to.equal(2);
+  });
+
+  it("an agent that has joined by a code renews by itself after it was off for a re-key and the weekend", async () => {
+    const { certificate } = await joined(tokenWithCode(mesh));
+    await mesh.rekey();
+    pass(3 * TRANSITION_SECONDS);
+    Object.assign(mesh.trust, { lateRenewalUntil: () => Infinity });
+    const { agent } = await open();
+    try {
+      await expectFailure(agent.renewIfDue(), "code-needed");
+      recordRetired(mesh, certificate);
+      const { key, deviceClass, scope } = certificate;
+      expect(await agent.renewIfDue()).to.deep.include({ key, deviceClass, scope, generation: 2 });
+    } finally {
+      await agent.close();
+    }
   });
 
   it("keeps its key with a reissued token after it has missed a re-key", async () => {

@@ -1,6 +1,7 @@
 import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 
+import { decodeCbor } from "../../../src/base/encoding/cbor.js";
 import type { DeviceKey } from "../../../src/base/encoding/cose-key.js";
 import { COSE_ALG, JOIN_METHOD } from "../../../src/base/statements/cose.js";
 import { statementDigest } from "../../../src/base/statements/eip712.js";
@@ -16,6 +17,7 @@ import { issue } from "../../../src/ca/node/issuing/agent-requests.js";
 import { registeredDevice } from "../../../src/ca/node/issuing/issuing.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { NOW, meshId, seed } from "../../ca/core/fixtures.js";
+import { callRoute } from "../../ca/node/four-members.js";
 import { RecordMesh, holder } from "../../ca/node/replication/record-mesh.js";
 import { codeOf } from "../../errors.js";
 import { applierTo } from "../../ledger/support/events.js";
@@ -114,6 +116,19 @@ describe("first-boot codes in a tightened fleet", () => {
     expect(await codeOf(upload(LISTED))).to.equal("not-listed");
     expect(await codeOf(upload(UNLISTED))).to.equal("unknown-device");
     expect(await byEst(LISTED)).to.equal("not-first-boot");
+  });
+
+  it("new members know the class of a proven batch, and of no other, and list it for programs of 0.7.0", async () => {
+    await upload(entry.base);
+    await mesh.rotate([5, 6, 7, 8]);
+    const { retired, firstBootBatches } = mesh.at(5).est;
+    expect([UNLISTED, LISTED].map((index) => retired.classOf(index))).to.deep.equal([entry.deviceClass, undefined]);
+    const route = firstBootBatches.listRoute(
+      () => undefined,
+      async () => undefined,
+    );
+    const listed = await callRoute([route], "GET", `${CA_PATH.firstBootBatches}/0`);
+    expect(decodeCbor(listed, "batches")).to.deep.equal([entry.base]);
   });
 
   it("enrols an EST client once its batch is proven, also at new members", async () => {

@@ -46,7 +46,7 @@ import { openBatch } from "../../../src/registrar/batches.js";
 import { confirmBatchScopes } from "../../../src/registrar/batch-scopes.js";
 import { Connections } from "../../../src/registrar/connections.js";
 import { ONBOARD } from "../../../src/registrar/http/onboard-route.js";
-import { inOfficeSince, isStranded } from "../../../src/registrar/onboarding/stranded.js";
+import { inOfficeSince, isStranded, renewableSince } from "../../../src/registrar/onboarding/stranded.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { PASSPHRASE } from "../../cli/command-line.js";
@@ -626,6 +626,13 @@ describe("adding devices with join tokens", () => {
       const [taken] = await groupKeys.queryFilter(groupKeys.filters.OfficeTaken());
       expect(await inOfficeSince(ledger, 1n)).to.equal((await taken!.getBlock()).timestamp);
     }));
+
+  it("a registrar counts on no certificate from the day after a recovery once its keys have ended", () => {
+    const keys = { bls: new Uint8Array(), ed25519: new Uint8Array() };
+    const rekeyed = { generation: 3, keys, former: { generation: 2, keys, since: 500_000 } };
+    expect(renewableSince({ generation: 2, keys }, 2, 1_000, 900_000)).to.equal(1_000);
+    expect([500_001, 900_000].map((now) => renewableSince(rekeyed, 2, 1_000, now))).to.deep.equal([1_000, 87_400]);
+  });
 
   it("counts a device as stranded only if it can neither renew nor use its token", () => {
     const [working, offline, lapsed, ofOldKeys, unenrolled] = [0, 1, 2, 3, 4];

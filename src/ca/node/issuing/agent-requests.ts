@@ -35,7 +35,7 @@ import { type IssuingOptions, issuanceLedger } from "./issuing.js";
 import { type JudgedCertificate, prepareClaim } from "./pipeline.js";
 
 export interface IssueOptions
-  extends IssuingOptions, Pick<IssuanceTrust, "namingOf" | "lateRenewalUntil" | "givenScopeOf"> {
+  extends IssuingOptions, Pick<IssuanceTrust, "namingOf" | "lateRenewalUntil" | "givenScopeOf" | "retired"> {
   /** The codes of devices that make their key at first boot; without them, none is valid. */
   readonly codes?: {
     readonly find: FindCode;
@@ -56,7 +56,7 @@ export interface IssueOptions
 }
 
 /** The records by which a member judges the proofs of an agent that has no key in the manifest. */
-export type AgentProofs = Pick<IssueOptions, "codes" | "lateRenewalUntil">;
+export type AgentProofs = Pick<IssueOptions, "codes" | "lateRenewalUntil" | "retired">;
 
 /**
  * Answers a request of `CA_PATH.issue`: a partial signature for BLS, nonce commitments for Ed25519, and further
@@ -137,6 +137,7 @@ export function judgingState(options: IssueOptions): JudgingState {
     givenScopeOf: options.givenScopeOf,
     hasHeldScope: (index: number, scope: string) => issued.certificates.hasScope(index, scope),
     findCode: options.codes?.find,
+    retired: options.retired,
   };
   const memory = { nodes, hasSigned: (index: number, message: Uint8Array) => issued.hasSigned(index, message) };
   return { trust, ledger: issuanceLedger(projection, finalised), now, memory };

@@ -5,6 +5,7 @@
 import type { Projection } from "../../../ledger/projection.js";
 import { MEMBER_CERTIFICATE } from "../../../base/statements/x509.js";
 import { type CrlTimes, type Lifetimes, tiersOf } from "../../core/periods.js";
+import { RECOVERY_LAG_SECONDS } from "../../core/renewed-certificate.js";
 import {
   type Entry,
   RECORD_KEPT,
@@ -21,9 +22,6 @@ import { crlTimesOf } from "./fleet-periods.js";
 import { FORM, MEMBER_SERIALS, SWEEP_SECONDS, X509_BIT } from "./issued-store.js";
 
 type Allocation = DeviceRange & Lifetimes;
-
-/** Time after the takeover in which a previous member that lags behind the ledger may still have signed. */
-const LAG_SECONDS = 86_400;
 
 export class RecoveryLimits {
   /** Batches and then the members' own indexes, ascending. */
@@ -48,7 +46,7 @@ export class RecoveryLimits {
     const members = { from: MEMBER_SERIALS, to: MEMBER_SERIALS + projection.members().length, ...MEMBER_CERTIFICATE };
     this.#allocations = [...batches.toSorted((a, b) => a.from - b.from), members];
     this.#times = crlTimesOf(projection);
-    this.#latest = time + LAG_SECONDS;
+    this.#latest = time + RECOVERY_LAG_SECONDS;
   }
 
   /** Returns the remaining indexes of devices from `index` on, or else those of members; undefined after both. */

@@ -1,7 +1,7 @@
 /**
  * Tells certificates that the previous group keys have issued from those that their thief has forged
  * (docs/protocol/certificates.md, section 1). Members accept both keys for a day after a re-key, and a renewal or a
- * revocation would outlast that day.
+ * revocation would outlast that day. `retired-certificates.ts` has the stricter rule for later renewals.
  */
 import { Refusal } from "../../../base/encoding/refusal.js";
 import { CLOCK_SKEW_SECONDS } from "../../../base/statements/cose.js";

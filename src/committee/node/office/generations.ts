@@ -3,6 +3,7 @@
  * valid.
  */
 import { fromHex0x } from "../../../base/encoding/hex.js";
+import type { GroupKeys } from "../../../base/encoding/signatures.js";
 import { blsPublicKey, signatureBytes } from "../../../ledger/points.js";
 import type { Projection } from "../../../ledger/projection.js";
 import { type FormerKeys, type Succession, isInTransition, type GenerationTrust } from "../../core/succession.js";
@@ -19,12 +20,16 @@ export function successionsOf({ successions }: Projection): Succession[] {
   }));
 }
 
+export function keysOfGeneration(projection: Projection, generation: number): GroupKeys | undefined {
+  const office = projection.generation(BigInt(generation));
+  return office && { bls: blsPublicKey(office.blsKey), ed25519: fromHex0x(office.edKey) };
+}
+
 /** Returns the keys of the generation before `generation`, while their signatures are valid. */
 export function formerKeys(projection: Projection, generation: number, now: number): FormerKeys | undefined {
   const link = projection.successions.get(BigInt(generation));
-  const before = projection.generation(BigInt(generation) - 1n);
-  if (link === undefined || before === undefined) return undefined;
-  const keys = { bls: blsPublicKey(before.blsKey), ed25519: fromHex0x(before.edKey) };
+  const keys = link && keysOfGeneration(projection, generation - 1);
+  if (link === undefined || keys === undefined) return undefined;
   const former = { generation: generation - 1, keys, since: Number(link.since) };
   return isInTransition(former, now) ? former : undefined;
 }

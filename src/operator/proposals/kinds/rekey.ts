@@ -4,7 +4,7 @@ import { RELEASES } from "../../../ledger/release.js";
 import { when } from "../../../base/statements/time.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { LIFETIME, type Proposal, ProposalKind, expiryOf, outdated } from "../proposal-kind.js";
-import { strandingNotes } from "../stranded-devices.js";
+import { rekeyNotes } from "../rekey-notes.js";
 
 interface RekeyFields {
   /** The next generation. */
@@ -53,7 +53,7 @@ export const REKEY = new ProposalKind<"Rekey" | "RekeyAfter", RekeyFields, { rea
     `  creates   group keys of generation ${generation}, signed by the current ones`,
     `  submitted until ${when(Number(expiry))}${ceremony === undefined ? "" : `, unless another key ceremony follows number ${ceremony}`}`,
   ],
-  notes: async (ledger) => [...(await namingNotes(ledger)), ...(await strandingNotes(ledger))],
+  notes: async (ledger) => [...(await namingNotes(ledger)), ...(await rekeyNotes(ledger))],
   call: ({ generation, expiry }) => ({
     method: "startRekey",
     values: [generation, expiry],
