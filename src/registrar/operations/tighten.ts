@@ -53,7 +53,7 @@ export async function tighten(session: RegistrarSession, request: TightenRequest
   });
 }
 
-/** Batches from before 0.6.0 have no proof at the members. It keeps their EST codes valid, and lets `mesh rekey` count. */
+/** Batches from before 0.6.0 have no proof at the members. It keeps their EST codes valid, and shows their class. */
 async function proveFirstBootBatches(
   { registrar }: RegistrarSession,
   connection: Connection,
