@@ -29,7 +29,7 @@ import { authorityEnd } from "../../../src/ca/node/issuing/authority.js";
 
 const PERIOD_SECONDS = 3_600;
 const START = NOW - (NOW % PERIOD_SECONDS) + PERIOD_SECONDS;
-const holders = Array.from({ length: 77 }, (_, i) => ed25519Holder(`repeats ${i}`));
+const holders = Array.from({ length: 80 }, (_, i) => ed25519Holder(`repeats ${i}`));
 const SEATS = [1, 2, 3, 4];
 
 describe("a repeated request of an EST client", () => {
@@ -227,6 +227,42 @@ describe("a repeated request of an EST client", () => {
       new AbortController().signal,
     );
     expect(await codeOf(renewal)).to.equal("quota-exceeded");
+  });
+
+  it("a validator that a replay has bound to an outdated slot repeats the certificate that the others have signed", async () => {
+    const device = await newDevice();
+    const request = encodeEstRequest({ period: START / PERIOD_SECONDS, k: 0, notBefore: START, csr: device.csr });
+    const replay = { kind: FROST_KIND.est, number: 1, request, seat: 1, tlsKey: new Uint8Array(91) };
+    await (await at(4).service.topic(replay)).claim?.();
+    setTime(START + 100);
+    member(4).isAway = true;
+    const first = await device.ask(1);
+    member(4).isAway = false;
+    setTime(START + 200);
+    expect(signedPart(await device.ask(4))).to.deep.equal(signedPart(first));
+  });
+
+  /** Returns a device whose certificate the members 1 to 3 have signed, with a serial that 4 has claimed for other bytes. */
+  async function withRivalClaim() {
+    const device = await newDevice();
+    member(4).isAway = true;
+    const first = await device.ask(1);
+    member(4).isAway = false;
+    const serial = { index: device.index, period: START / PERIOD_SECONDS, k: 0 };
+    await at(4).issued.claim(serial, Uint8Array.of(0x30), FORM.x509);
+    setTime(START + 1);
+    return { device, first };
+  }
+
+  it("a validator that has claimed a certificate's serial for other bytes lets the others repeat that certificate", async () => {
+    const { device, first } = await withRivalClaim();
+    expect(signedPart(await device.ask(4))).to.deep.equal(signedPart(first));
+  });
+
+  it("a validator with a rival claim signs the next serial if too few others are there to repeat the certificate", async () => {
+    const { device } = await withRivalClaim();
+    member(3).isAway = true;
+    expect(device.numberOf(await device.ask(4))).to.equal(1);
   });
 
   it("returns the same certificate for a retry in the next period, after all members restarted", async () => {

@@ -44,8 +44,12 @@ interface Attempt {
   readonly rule: number;
   /** Counts the serials that were tried with this start time, including this one. */
   readonly serials: number;
-  /** Whether the slot was chosen from the signers' reports. The others then sign alone if this member cannot. */
-  readonly isReconciled: boolean;
+  /**
+   * Where the slot comes from, in the order in which they are tried: this member's own choice, a new choice after the
+   * signers' reports, the slot that more than f signers have named, and the spare one. Except with the first, the others
+   * sign alone if this member cannot.
+   */
+  readonly basis: "own" | "reports" | "agreed" | "spare";
 }
 
 type Outcome =
@@ -73,9 +77,9 @@ export async function collectCertificate(
     slot: repeatable?.ownSlot ?? wanted.slot,
     rule: repeatable === undefined ? RETRY_RULE.anySlot : RETRY_RULE.sameSlot,
     serials: 1,
-    isReconciled: false,
+    basis: "own",
   };
-  for (let usesSpare = false; ;) {
+  for (;;) {
     const outcome = await trySlot(signing, wanted, attempt, signal);
     switch (outcome.kind) {
       case "signed":
@@ -92,11 +96,10 @@ export async function collectCertificate(
         attempt = reconcile(outcome.slots, wanted, signing.committee.quorum.f);
         break;
       case "refused":
-        if (!attempt.isReconciled || !isSlotConflict(outcome.error) || usesSpare) throw outcome.error;
+        if (attempt.basis === "own" || attempt.basis === "spare" || !isSlotConflict(outcome.error)) throw outcome.error;
         // The chosen slot has no quorum, for example because its signers have left. Without a spare slot, the client
         // would be refused for as long as their claims last.
-        usesSpare = true;
-        attempt = { slot: wanted.slot, rule: RETRY_RULE.anySlot, serials: 1, isReconciled: true };
+        attempt = { slot: wanted.slot, rule: RETRY_RULE.anySlot, serials: 1, basis: "spare" };
     }
   }
 }
@@ -112,25 +115,29 @@ async function trySlot(
   const known = { attempt, repeatable, f: signing.committee.quorum.f };
   let own: FrostTopicAnswer;
   let abstains = false;
+  let rivalClaim: { readonly error: unknown } | undefined;
   try {
     own = await judgeOwnRequest(signing, forwarded);
   } catch (error) {
-    if (repeatable !== undefined && !attempt.isReconciled && isRefusal(error, "quota-exceeded")) {
+    if (repeatable !== undefined && attempt.basis === "own" && isRefusal(error, "quota-exceeded")) {
       const last = { ...attempt.slot, k: Number(error.details["quota"]) - 1 };
       const slots = await boundSlots(signing, { kind, request: encode(last) }, signal);
       if (slots.length > 0) return { kind: "boundTo", slots };
     }
-    const isOwnLimit = isAboutSlot(error) || isRefusal(error, "quota-exceeded");
-    if (repeatable === undefined || !attempt.isReconciled || !isOwnLimit) return outcomeOf({ error }, known);
+    // This member may have claimed the serial for other bytes, while the others have signed the client's certificate.
+    if (attempt.basis === "agreed" && attempt.serials === 1 && isRefusal(error, "serial-taken")) rivalClaim = { error };
+    const isOwnLimit = isAboutSlot(error) || isRefusal(error, "quota-exceeded") || rivalClaim !== undefined;
+    if (repeatable === undefined || attempt.basis === "own" || !isOwnLimit) return outcomeOf({ error }, known);
     own = { message: repeatable.messageIfAbstaining(forwarded.request) };
     abstains = true;
   }
   // With one-round signing, signers become bound before they know that a quorum accepts the slot. Only a first attempt
   // takes that risk.
-  const isFirst = attempt.serials === 1 && !attempt.isReconciled;
+  const isFirst = attempt.serials === 1 && attempt.basis === "own";
   const inOneRound = isFirst && repeatable !== undefined && repeatable.ownSlot === undefined;
   const result = await collectSignature(signing, { ...forwarded, inTurns: true, inOneRound, abstains }, own, signal);
-  if (result.kind === "failed") return outcomeOf(result, known);
+  // If the others cannot sign alone, this member can still sign the serial after its rival claim.
+  if (result.kind === "failed") return outcomeOf(rivalClaim ?? result, known);
   return { kind: "signed", certificate: signedBySwarm(own.message, result.signature) };
 }
 
@@ -159,27 +166,34 @@ async function boundSlots(
 
 /**
  * Decides how to continue after a failed attempt. Retries are finite: at most `MAXIMUM_SERIALS` serials are tried in a
- * row, and a slot is chosen from the signers' reports only once, followed by one spare slot.
+ * row, and each basis of a slot at most once.
  */
 function outcomeOf(
   { error, hasBoundMembers = false }: { error: unknown; hasBoundMembers?: boolean },
   { attempt, repeatable, f }: { attempt: Attempt; repeatable: CollectionRequest["repeatable"]; f: number },
 ): Outcome {
   const refusals = refusalsIn(error);
+  const named = refusals.map(slotIn).filter((slot) => slot !== undefined);
+  // Signers that refuse an outdated slot for its start time name their own only at the next attempt.
+  const mayAgree = repeatable !== undefined && (attempt.basis === "own" || attempt.basis === "reports");
+  if (mayAgree && agreedByMoreThan(f, named, slotKey).length > 0) return { kind: "boundTo", slots: named };
   // Taking the lowest serial lets a dishonest member cause one more round, but not exhaust the device's quota.
   const next = Math.min(...refusals.map((refusal) => nextSerialIn(refusal, attempt.slot.k)));
   if (next !== Infinity && attempt.serials < MAXIMUM_SERIALS) {
     // Members that are bound to another slot may have signed a certificate, and must not be released for a second one.
     return { kind: "serialTaken", next, mustRelease: hasBoundMembers && !refusals.some(isUsedError) };
   }
-  if (repeatable !== undefined && !attempt.isReconciled && refusals.some(isAboutSlot)) {
-    const slots = [repeatable.ownSlot, ...refusals.map(slotIn)].filter((slot) => slot !== undefined);
+  if (repeatable !== undefined && attempt.basis === "own" && refusals.some(isAboutSlot)) {
+    const slots = [repeatable.ownSlot, ...named].filter((slot) => slot !== undefined);
     if (slots.length > 0) return { kind: "boundTo", slots };
   }
   const reliable = reliableError(error, f);
   // A refusal of the slot is not the client's fault, since this member chose it. Report a temporary error instead: the
   // members that can sign that slot may be back soon.
-  return { kind: "refused", error: attempt.isReconciled && isAboutSlot(reliable) ? tooFewToSign(reliable) : reliable };
+  return {
+    kind: "refused",
+    error: attempt.basis !== "own" && isAboutSlot(reliable) ? tooFewToSign(reliable) : reliable,
+  };
 }
 
 /**
@@ -196,7 +210,7 @@ function reconcile(
   // If only this member has used up the previous serial, the others can still sign it.
   const k = own?.period === fresh.period && own.k + 1 === fresh.k ? own.k : fresh.k;
   const rule = bound.length > f ? RETRY_RULE.anySlot : RETRY_RULE.sameSlot;
-  return { slot: agreed ?? { ...fresh, k }, rule, serials: 1, isReconciled: true };
+  return { slot: agreed ?? { ...fresh, k }, rule, serials: 1, basis: agreed === undefined ? "reports" : "agreed" };
 }
 
 /** Returns the free serial that a `serial-taken` refusal names, or Infinity if there is no plausible one. */

@@ -13,7 +13,7 @@ import { type ClientKey, type EstMessage, clientKey, postEst } from "./est-clien
 import { checkAnswer, checkCertificate } from "./invariants.js";
 import { GRACE_SECONDS } from "./ledger.js";
 import { giveCode, setRecord } from "./registrars.js";
-import { watchRepeat, watchRequest } from "./serials.js";
+import { watchRequest } from "./serials.js";
 import type { Code, Device, Run, Step } from "./state.js";
 
 const ADDRESS = "127.0.0.1";
@@ -101,7 +101,8 @@ export async function ask(run: Run, device: Device, member = run.one(run.honest)
     checkCertificate(run, device, answer, code);
     await run.mesh.advance(run.one([1, 80]));
     const other = run.one(run.honest.filter((one) => one !== member));
-    causeOf = watchRepeat(run, device, other, isFresh);
+    // The certificate exists, so no replay excuses a refusal to repeat it.
+    causeOf = () => undefined;
     answer = await postEst(await run.mesh.portOf(other), ADDRESS, message);
     run.note(`the answer is lost, and the device asks ${other}: ${typeof answer === "string" ? answer : "done"}`);
   }

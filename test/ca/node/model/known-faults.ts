@@ -10,9 +10,6 @@ export interface KnownFault {
   resembles(violation: Violation, options: RunOptions): boolean;
 }
 
-const lacksQuorum = ({ circumstance, text }: Violation): boolean =>
-  circumstance === "no fresh proof" && text.endsWith("too-few-validators");
-
 export const KNOWN_FAULTS: readonly KnownFault[] = [
   {
     title: "a member's replays deny certificates to a client without a fresh proof",
@@ -25,21 +22,7 @@ export const KNOWN_FAULTS: readonly KnownFault[] = [
     title: "a member's replays bind the signers of a request without a fresh proof to different slots",
     shownBy: { seed: 52, steps: 80 },
     cause: "replayed slots",
-    resembles: lacksQuorum,
-  },
-  {
-    title:
-      "a member that a replay has bound to an outdated slot does not repeat the certificate that the others have signed",
-    shownBy: { seed: 80, steps: 80 },
-    cause: "outdated slot",
-    resembles: lacksQuorum,
-  },
-  {
-    title:
-      "a member that has claimed a certificate's serial for a replay does not let the others repeat that certificate",
-    shownBy: { seed: 48, steps: 80 },
-    cause: "rival claim",
-    resembles: ({ circumstance, text }) => circumstance === "no fresh proof" && text.endsWith("quota-exceeded"),
+    resembles: ({ circumstance, text }) => circumstance === "no fresh proof" && text.endsWith("too-few-validators"),
   },
   {
     title: "a member's replays leave a client with fresh proofs only one certificate in a period",

@@ -99,25 +99,3 @@ export function watchRequest(run: Run, device: Device, contacted: number, isFres
     code === "request-used" && bindings[seat - 1]?.includes(Number(details["notBefore"])) === true;
   return () => (haveRefused(isBound) ? "replayed slots" : undefined);
 }
-
-/**
- * Does the same before a device repeats a request that was served, and so needs no further serial. Both causes are a
- * replay's claim at the contacted member. More than f signers refuse its start time; or they name another start time
- * for its serial, and no further serial is left.
- */
-export function watchRepeat(run: Run, device: Device, contacted: number, isFresh: boolean): () => Cause | undefined {
-  const [starts, haveRefused] = [replayedStarts(run, contacted, device), watchSigners(run)];
-  const lost = device.lost.get(run.mesh.ledger.periodOf(device.index));
-  const replayed = claimedAt(run, contacted, device).filter((k) => lost?.has(k));
-  const isExhausted = lacksSerials(run, device, contacted, isFresh);
-  const isOutdated = ({ error: { code, details } }: SignerRefusal) =>
-    code === "clock-skew" && starts.includes(Number(details["notBefore"]));
-  const isRival = ({ error: { code, details } }: SignerRefusal) =>
-    code === "request-used" &&
-    replayed.includes(Number(details["k"])) &&
-    !starts.includes(Number(details["notBefore"]));
-  return () => {
-    if (haveRefused(isOutdated)) return "outdated slot";
-    return isExhausted && haveRefused(isRival) ? "rival claim" : undefined;
-  };
-}

@@ -21,8 +21,7 @@ export const INVARIANTS = {
 export type Circumstance = "no fresh proof" | "served before" | "over half of the quota";
 
 /** The causes of known faults. A violation has one only if the model's own account shows that it produced the violation. */
-export type Cause =
-  "replayed serials" | "replayed slots" | "outdated slot" | "rival claim" | "held certificates" | "returned fleet";
+export type Cause = "replayed serials" | "replayed slots" | "held certificates" | "returned fleet";
 
 export interface Evidence {
   readonly circumstance?: Circumstance | undefined;
