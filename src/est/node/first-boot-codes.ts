@@ -22,11 +22,11 @@ export function firstBootCodes(options: FirstBootOptions): NonNullable<IssueOpti
   function openCode(ticket: string, fields: CertificateFields, now: number): OpenCode {
     const [code, identity] = [codes.find(fields.index, ticket, now), hashOfKey(fields.key)];
     if (code === undefined || uses.isUsed(code.codeHash, identity, now)) throw codeUsed(fields.index);
-    // A member that has already signed for this key signs again, because the device may have lost the response.
-    if (uses.find(code.codeHash, now) !== undefined) return code;
+    // A signed use for another key overrules this member's own: in a smaller committee, the members that a thief has
+    // reached could be a quorum. An unsigned use does not, since any member can forge one.
     const isSpent = hasSignedUses(code)
       ? signedUses.hasOtherKey(code, identity)
-      : codeUses.isSpent({ code, identity, fields });
+      : uses.find(code.codeHash, now) === undefined && codeUses.isSpent({ code, identity, fields });
     if (isSpent) throw codeUsed(fields.index);
     return code;
   }

@@ -525,6 +525,17 @@ describe("members that serve a small device", () => {
       for (const seat of SEATS) expect(await codeOf(stolen.ask(seat))).to.equal("code-used");
     });
 
+    it("a quorum of members that a thief has bound refuses it once their records name the device's key", async () => {
+      // As after a committee of ten has shrunk to four, of which only the last had signed for the device.
+      for (const seat of SEATS) {
+        const request = await (seat === 4 ? device : stolen).request(seat);
+        const { enrolment: batch, key } = decodeRequest(request).request as EnrolRequest;
+        await mesh.at(seat).est.firstBoot.spend({ ticket, batch, request }, { index: BASE, key } as never);
+      }
+      await publishUse(await device.request(4));
+      expect(await codeOf(stolen.ask(1))).to.equal("code-used");
+    });
+
     it("record no unsigned use although a member poses as a version without signed ones", async () => {
       const absent = refused("not-found", "there is no such route", "Check the path.");
       mesh.network = (call) => (call.to === 2 ? Promise.reject(absent) : call.answer());
