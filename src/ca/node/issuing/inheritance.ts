@@ -35,7 +35,7 @@ import type { IssuedStore } from "./issued-store.js";
 import { stateAfterJournal } from "./journal-migration.js";
 import { crlTimesOf, isBegunLongPeriod } from "./fleet-periods.js";
 import { Rebuilding, recordsLost, stillRebuilding } from "./rebuilding.js";
-import { CHECK_SECONDS, breakIn, comparedUntil, hasSameMembers } from "./same-members.js";
+import { CHECK_SECONDS, breakIn, comparedUntil, hasSameMembers, wasEndedEarly } from "./same-members.js";
 import { keepWitnessing } from "./witnessing.js";
 
 const RETRY = 200;
@@ -355,7 +355,7 @@ export class Inheritance {
       const isSame = hasSameMembers(signingStatus.projection, office, before.office);
       const compares = isSame && (await this.#mayCompare(handover, before.office));
       pending.compares = compares;
-      const isCheckDue = isSame && (await this.#isCheckDue(pending));
+      const isCheckDue = isSame && (await this.#isCheckDue(pending, before.office));
       // Two terms of the same members are like one longer term: any two quorums share an honest signer with its claim.
       if (compares && !isCheckDue && this.#known === officeName(before.office)) await this.#write(office);
       const claims = this.#takeClaims(handover, pending, times.patience, signal);
@@ -383,11 +383,11 @@ export class Inheritance {
     return reason === undefined;
   }
 
-  async #isCheckDue({ time }: Pending): Promise<boolean> {
-    const { issued } = this.#options;
+  async #isCheckDue({ time }: Pending, before: Office): Promise<boolean> {
+    const { issued, signingStatus } = this.#options;
     const { through, checked = through } = issued.state;
     if (issued.state.checked === undefined) await issued.remember({ checked });
-    return time - checked >= CHECK_SECONDS;
+    return time - checked >= CHECK_SECONDS || wasEndedEarly(signingStatus.projection, before);
   }
 
   /**

@@ -28,6 +28,14 @@ export function hasSameMembers({ recoveries }: Projection, office: Office, befor
   );
 }
 
+/**
+ * Returns whether the operators have ended a term early. Its handover includes the check: they request one after a
+ * break-in, in which a member may have signed without keeping its claims.
+ */
+export function wasEndedEarly({ rotation: { endedEpoch } }: Projection, { epoch }: Office): boolean {
+  return endedEpoch !== undefined && endedEpoch >= epoch;
+}
+
 /** Returns why a member's own record needs a full copy; undefined if it is unbroken since the handover to `before`. */
 export function breakIn(state: IssuedState, before: Office): string | undefined {
   const { known, begins, through, gaps, isLost, lacksSerials } = state;

@@ -197,6 +197,18 @@ describe("a handover to the same members", () => {
     expect(await handOver(mesh)).to.deep.equal([NOTHING, NOTHING, NOTHING, NOTHING]);
   });
 
+  it("a handover that the operators have requested gives a cleaned member its claims back", async () => {
+    const mesh = await agedMesh();
+    await lose(mesh, 1, 7);
+    const next = (): number => mesh.at(1).issued.nextSerial(7, Math.floor(NOW / 3_600));
+    await handOver(mesh);
+    expect(next()).to.equal(0);
+    mesh.rotation.endedEpoch = 2n;
+    await handOver(mesh);
+    expect(next()).to.equal(1);
+    expect(await handOver(mesh)).to.deep.equal([NOTHING, NOTHING, NOTHING, NOTHING]);
+  });
+
   it("leaves a later new member every claim and certificate, although one member has lost them", async () => {
     const mesh = await agedMesh(5);
     await handOver(mesh);

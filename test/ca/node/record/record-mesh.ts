@@ -119,7 +119,9 @@ export class RecordMesh {
     phaseSeconds: BigInt(PHASE_SECONDS),
     epochSeconds: 0n,
   };
+  readonly rotation: { endedEpoch?: bigint } = {};
   readonly #projection = {
+    rotation: this.rotation,
     recoveries: this.recoveries,
     successions: this.successions,
     generation: () => ({ blsKey: BLS_KEY, edKey: "0x" }),
