@@ -4,6 +4,7 @@
  */
 import { readHex } from "../base/encoding/hex.js";
 import { isJsonObject } from "../base/statements/json.js";
+import { isLasting } from "../base/statements/grant-term.js";
 import { isOfHosts, nameSpaceOfScope, shownSpace } from "../ca/core/names/name-grants.js";
 import { isJoint } from "../shards/core/joint/settings.js";
 import type { Args, Json } from "./json.js";
@@ -247,7 +248,7 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   Activated: (args) =>
     say`${ceremony(args)} succeeded: epoch ${text(args["epoch"])} of generation ${text(args["generation"])} holds the keys`,
   GrantGiven: (args) =>
-    say`${link("address", text(args["registrar"]))} may ${rights(args)} until ${utc(args["expiry"])} (${grant(args)})`,
+    say`${link("address", text(args["registrar"]))} may ${rights(args)} until ${isLasting(Number(args["expiry"])) ? "the root ends" : utc(args["expiry"])} (${grant(args)})`,
   GrantCancelled: (args) =>
     say`The committee cancelled ${grant(args)}: ${link("address", text(args["registrar"]))} no longer manages its fleets`,
   FleetOffered: (args) =>

@@ -11,7 +11,6 @@ import { GRANT_COUNTING, RELEASES } from "../ledger/release.js";
 import type { Receipt, TransactionSender } from "../ledger/sender.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { parseCount } from "../base/runtime/option-values.js";
-import { DEADLINES, renewalSeconds } from "../base/statements/deadlines.js";
 import { scopeContains } from "../base/statements/scope.js";
 import { when } from "../base/statements/time.js";
 import { type MeshLedger, blockTime, assertNotMoving } from "../committee/client/ledger.js";
@@ -79,7 +78,7 @@ export async function grantedScopes(ledger: MeshLedger, registrar: string): Prom
 
 /**
  * Returns the registrar's grant with this number. Without a number, returns its only device grant, or the only one that
- * is not used up, expired or about to be replaced by a renewal.
+ * is not used up, expired or replaced by one that ends later.
  * @param choice.except a grant that must not be chosen by default
  * @param choice.needed scopes of the fleet; grants that lack one are chosen only if all do, so that the caller names the scope
  * @throws SwarmkeepError `no-grant`
@@ -106,7 +105,6 @@ async function withRoom(ledger: MeshLedger, grants: readonly Grant[]): Promise<r
   const rests = await Promise.all(grants.map(({ grantId }) => ledger.contracts.fleets.grantOf(grantId)));
   const usable = grants.filter(({ expiry }, i) => expiry >= now && rests[i]?.remaining !== 0n);
   const isRenewed = ({ expiry, scopes }: Grant): boolean =>
-    expiry < now + renewalSeconds(DEADLINES.grant) &&
     usable.some((later) => later.expiry > expiry && scopes.every((scope) => later.scopes.includes(scope)));
   return usable.filter((grant) => !isRenewed(grant));
 }

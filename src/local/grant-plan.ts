@@ -2,20 +2,17 @@
 import { ZeroAddress } from "ethers";
 
 import type { Grant } from "../ledger/projection.js";
-import { DEADLINES, renewalSeconds } from "../base/statements/deadlines.js";
+import { isLasting } from "../base/statements/grant-term.js";
 import { nameSpaceOfScope } from "../ca/core/names/name-grants.js";
 
 export const BUDGET = { indexes: 1_000_000n, candidates: 2n } as const;
 
-/** Time before its end at which a grant is given again. */
-export const GRANT_RENEWAL_SECONDS = renewalSeconds(DEADLINES.grant);
-
 export interface GrantPlan {
   /** `withheld` means that a grant is due but is not given, because the operators have cancelled a grant. */
   readonly action: "none" | "give" | "withheld";
-  /** Ids of the registrar's expired and valid default grants. Grants with other terms are left to the operators. */
-  readonly expired: readonly bigint[];
-  readonly valid: bigint | undefined;
+  /** Ids of the registrar's default grants with and without a date. Grants with other terms are left to the operators. */
+  readonly dated: readonly bigint[];
+  readonly lasting: bigint | undefined;
 }
 
 export interface LocalRegistrar {
@@ -26,16 +23,14 @@ export interface LocalRegistrar {
 }
 
 /**
- * Decides whether the registrar's default grant has to be given or renewed.
+ * Decides whether the registrar's default grant has to be given, or replaced by one that lasts as long as the root.
  * @param grants all grants of the mesh, in order
  * @param now chain time
- * @param ahead a default grant that expires within this many seconds is treated as expired
  */
 export function planGrant(
   grants: readonly Grant[],
   { address, scopes, isNew }: LocalRegistrar,
   now: number,
-  ahead = 0,
 ): GrantPlan {
   const own = grants.filter(({ registrar }) => registrar.toLowerCase() === address.toLowerCase());
   const usual = own.filter(
@@ -44,17 +39,17 @@ export function planGrant(
       one.candidates === BUDGET.candidates &&
       [...one.scopes].toSorted().join() === scopes.toSorted().join(),
   );
-  const expired = usual.filter(({ expiry }) => expiry < now + ahead).map(({ grantId }) => grantId);
-  const valid = usual.findLast(({ expiry }) => expiry >= now + ahead)?.grantId;
+  const dated = usual.filter(({ expiry }) => !isLasting(expiry)).map(({ grantId }) => grantId);
+  const lasting = usual.findLast(({ expiry }) => isLasting(expiry))?.grantId;
   const forDevices = own.filter((one) => !one.scopes.every(nameSpaceOfScope));
   // Avoid a second valid device grant: commands could no longer choose a grant by default.
-  const isServed = forDevices.some(({ grantId, expiry }) => expiry >= now && !expired.includes(grantId));
+  const isServed = forDevices.some(({ grantId, expiry }) => expiry >= now && !dated.includes(grantId));
   // A later grant with other terms replaces the default one, even after it has expired.
   const isUsual = usual.some((one) => one === forDevices.at(-1));
   const isDue = own.length === 0 || (isUsual && !isServed);
   // The ledger erases the registrar of a cancelled grant, so any cancelled grant may have been this registrar's. Its
   // key may have been stolen, so do not give it a new grant automatically.
   const isDoubted = !isNew && grants.some(({ registrar }) => registrar === ZeroAddress);
-  if (!isDue) return { action: "none", expired, valid };
-  return { action: isDoubted ? "withheld" : "give", expired, valid };
+  if (!isDue) return { action: "none", dated, lasting };
+  return { action: isDoubted ? "withheld" : "give", dated, lasting };
 }

@@ -8,17 +8,17 @@ import { getAddress } from "ethers";
 
 import { toHex0x } from "../base/encoding/hex.js";
 import { makeFolder } from "../base/runtime/atomic-file.js";
+import { LASTING_EXPIRY } from "../base/statements/grant-term.js";
 import { withSender } from "../committee/client/ledger.js";
 import { GRANT, type GrantProposal } from "../operator/proposals/kinds/grant.js";
 import { approve } from "../committee/node/signing/approvals.js";
 import { type LocalMesh, patiently } from "./local-mesh.js";
 import { validatorFolder, validatorName } from "./validator-folders.js";
 
-/** Approves a grant for each validator, and submits it. @param lifetime in seconds */
+/** Approves a grant for each validator, and submits it. It lasts as long as the root. */
 export async function giveLocalGrant(
   local: LocalMesh,
   fields: Pick<GrantProposal, "registrar" | "scopes" | "indexes" | "candidates">,
-  lifetime: number,
 ): Promise<void> {
   const { workspace, operator, ledger, mesh, running } = local;
   const grant: GrantProposal = {
@@ -26,7 +26,7 @@ export async function giveLocalGrant(
     chainId: mesh.chainId,
     fleets: getAddress(ledger.addresses.fleets),
     ...fields,
-    expiry: BigInt(Math.floor(Date.now() / 1000) + lifetime),
+    expiry: BigInt(LASTING_EXPIRY),
     salt: toHex0x(randomBytes(32)),
   };
   for (const i of workspace.validatorPorts.keys()) {

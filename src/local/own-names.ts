@@ -4,7 +4,7 @@ import { ZeroAddress } from "ethers";
 import { checkedNameSpace } from "../base/encoding/x509/name-spaces.js";
 import { MAXIMUM_SHARED_NAMES } from "../base/encoding/x509/x509-own-names.js";
 import { readIfPresent, writeAtomically } from "../base/runtime/atomic-file.js";
-import { DEADLINES, renewalSeconds } from "../base/statements/deadlines.js";
+import { isLasting } from "../base/statements/grant-term.js";
 import { meshNames } from "../operator/names/mesh-names.js";
 import { changeOwnNames } from "../operator/names/permitting.js";
 import { grantsAndFleets } from "../fleet/grants.js";
@@ -12,14 +12,12 @@ import { covers, isGrantable, isPermitted, scopeOfNameSpace, shownSpaces } from 
 import { spaceWarnings } from "../ca/core/names/space-words.js";
 import { isOfUsages } from "../ca/core/profiles/profile-spaces.js";
 import type { Progress } from "../terminal/progress.js";
-import { withSender, blockTime } from "../committee/client/ledger.js";
+import { withSender } from "../committee/client/ledger.js";
 import { MAXIMUM_SCOPES } from "../operator/proposals/kinds/grant.js";
 import { type LocalMesh, patiently, untilRead } from "./local-mesh.js";
 import { LOCALHOST } from "./validator-folders.js";
 import { giveLocalGrant } from "./local-grant.js";
 
-/** Name grants are long-lived, because a certificate cannot outlive its grant. */
-const GRANT_SECONDS = 10 * 365 * 86_400;
 /**
  * File with the name spaces that were given as options, one per line. Only grants for these are renewed automatically;
  * others are the operators' decision.
@@ -76,12 +74,12 @@ async function keptDomains({ workspace }: LocalMesh): Promise<string[]> {
 async function grantNames(local: LocalMesh, registrar: string, spaces: readonly string[]): Promise<void> {
   for (let first = 0; first < spaces.length; first += MAXIMUM_SCOPES) {
     const scopes = spaces.slice(first, first + MAXIMUM_SCOPES).map(scopeOfNameSpace);
-    await giveLocalGrant(local, { registrar, scopes, indexes: 1n, candidates: 0n }, GRANT_SECONDS);
+    await giveLocalGrant(local, { registrar, scopes, indexes: 1n, candidates: 0n });
   }
 }
 
 /**
- * Renews the grant for each kept name space whose newest grant belongs to this registrar and expires soon.
+ * Gives a lasting grant for each kept name space whose newest grant belongs to this registrar and has a date.
  * @returns those names
  */
 export async function renewOwnNames(local: LocalMesh, registrar: string): Promise<readonly string[]> {
@@ -89,14 +87,13 @@ export async function renewOwnNames(local: LocalMesh, registrar: string): Promis
   const kept = await keptDomains(local);
   if (kept.length === 0) return [];
   const grants = [...(await grantsAndFleets(ledger)).grants.values()];
-  const soon = (await blockTime(ledger.endpoint)) + renewalSeconds(DEADLINES["name-grant"]);
   const ending = kept.filter((space) => {
     // Registrars share a usage, so another one's grant of it replaces nothing. A cancelled grant may have been ours.
     const rivals = isOfUsages(space)
       ? grants.filter((one) => [registrar, ZeroAddress].includes(one.registrar))
       : grants;
     const newest = rivals.findLast(({ scopes }) => scopes.includes(scopeOfNameSpace(space)));
-    return newest?.registrar === registrar && newest.expiry < soon;
+    return newest?.registrar === registrar && !isLasting(newest.expiry);
   });
   if (ending.length === 0) return [];
   const { permitted } = await meshNames(ledger);

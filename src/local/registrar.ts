@@ -1,4 +1,4 @@
-/** The registrar of the local mesh, with a grant that is given again each year. */
+/** The registrar of the local mesh, and its grant. */
 import { ZeroAddress } from "ethers";
 
 import { RELEASES } from "../ledger/release.js";
@@ -15,12 +15,11 @@ import type { Progress } from "../terminal/progress.js";
 import { fundFromNode } from "../committee/client/dev-account.js";
 import { type MeshLedger, blockTime, withSender } from "../committee/client/ledger.js";
 import { createMaster } from "../shards/client/registrar/shard-master.js";
-import { BUDGET, type GrantPlan, planGrant, GRANT_RENEWAL_SECONDS } from "./grant-plan.js";
+import { BUDGET, type GrantPlan, planGrant } from "./grant-plan.js";
 import { giveLocalGrant } from "./local-grant.js";
 import type { LocalMesh } from "./local-mesh.js";
 
 const ETHER = 10n ** 18n;
-const YEAR = 365 * 86_400;
 
 /** Creates the registrar and its grant if necessary. Returns its open data folder, which is closed with the session. */
 export async function grantRegistrar(
@@ -65,7 +64,7 @@ export async function runRegistrar({ workspace, running }: LocalMesh, progress: 
   }
 }
 
-/** Gives or renews the default grant. @returns a description, unless nothing was due */
+/** Gives the default grant, also in place of one that has a date. @returns a description, unless nothing was due */
 export async function provideGrant(
   local: LocalMesh,
   registrar: RegistrarFolder,
@@ -77,15 +76,15 @@ export async function provideGrant(
   const now = await blockTime(ledger.endpoint);
   const plan = async (): Promise<GrantPlan> => {
     const { grants } = await grantsAndFleets(ledger);
-    return planGrant([...grants.values()], { address, scopes, isNew }, now, GRANT_RENEWAL_SECONDS);
+    return planGrant([...grants.values()], { address, scopes, isNew }, now);
   };
   const give = async (): Promise<void> => {
     await fundFromNode(ledger.endpoint, [address], ETHER);
-    await giveLocalGrant(local, { registrar: address, scopes, ...BUDGET }, YEAR);
+    await giveLocalGrant(local, { registrar: address, scopes, ...BUDGET });
   };
-  const { action, expired } = await plan();
+  const { action, dated } = await plan();
   if (action === "withheld") return "none is given, since a grant was cancelled; `swarmkeep mesh grant` gives one";
-  if (expired.length === 0) {
+  if (dated.length === 0) {
     if (action === "none") return undefined;
     await give();
     return `the committee permits a registrar to register a million devices within ${scopes.join(", ")}`;
@@ -95,9 +94,7 @@ export async function provideGrant(
   try {
     if (action === "give") {
       await give();
-      const last = expired.at(-1) as bigint;
-      const state = (await ledger.contracts.fleets.grantOf(last)).expiry < now ? "has expired" : "expires soon";
-      done.push(`grant ${last} ${state}; the committee gives another one for a year`);
+      done.push(`the committee replaces grant ${dated.at(-1)} by one that lasts as long as the root`);
     }
     const moved = await moveFleets(ledger, registrar, await plan());
     if (moved > 0) done.push(`fleets put under the new grant: ${moved}`);
@@ -110,20 +107,20 @@ export async function provideGrant(
 }
 
 /**
- * Transfers the fleets of expired grants to the valid grant, if the contracts' release supports that.
+ * Transfers the fleets of grants with a date to the lasting grant, if the contracts' release supports that.
  * @returns their number
  */
 async function moveFleets(
   ledger: MeshLedger,
   registrar: RegistrarFolder,
-  { expired, valid }: GrantPlan,
+  { dated, lasting }: GrantPlan,
 ): Promise<number> {
-  if (valid === undefined || !RELEASES[await ledger.release()].hasRemedies) return 0;
+  if (lasting === undefined || !RELEASES[await ledger.release()].hasRemedies) return 0;
   let moved = 0;
   for (const { fleetId, grantId } of (await grantsAndFleets(ledger)).fleets.values()) {
     // Skip a fleet that is offered to another registrar, because changing its grant would withdraw the offer.
-    if (!expired.includes(grantId) || (await ledger.contracts.fleets.offerOf(fleetId)) !== ZeroAddress) continue;
-    await withSender(ledger.endpoint, registrar, (sender) => takeFleet(ledger, sender, fleetId, valid));
+    if (!dated.includes(grantId) || (await ledger.contracts.fleets.offerOf(fleetId)) !== ZeroAddress) continue;
+    await withSender(ledger.endpoint, registrar, (sender) => takeFleet(ledger, sender, fleetId, lasting));
     moved += 1;
   }
   return moved;

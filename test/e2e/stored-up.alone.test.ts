@@ -99,7 +99,10 @@ function scenario(storedBy: Version): void {
     const shown = await mesh.succeed("operator", "mesh", "names", "show", "--json");
     const { permitted, grants } = JSON.parse(shown) as { permitted: string[]; grants: { space: string }[] };
     const names = hasAcme ? [...NAMES, "localhost"] : NAMES;
-    expect([permitted.toSorted(), grants.map(({ space }) => space).toSorted()]).to.deep.equal([names, names]);
+    expect([permitted.toSorted(), [...new Set(grants.map(({ space }) => space))].toSorted()]).to.deep.equal([
+      names,
+      names,
+    ]);
   });
 
   it("certifies its device, and still refuses the revoked one", async () => {
@@ -301,7 +304,7 @@ function scenario(storedBy: Version): void {
 
   if (storedBy !== VERSIONS.at(-1)) return;
 
-  it("continues two years later, when the grant and the device's retention have ended", async () => {
+  it("continues two years later, when the stored grant and the device's retention have ended", async () => {
     await mesh.rest(730);
     await up();
     await certify("lamp");

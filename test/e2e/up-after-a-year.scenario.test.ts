@@ -10,15 +10,13 @@ import { clockAhead } from "./mesh-clock.js";
 import { pasted, succeed } from "./processes.js";
 import { stopEveryUp, up } from "./up-process.js";
 
-const OTHER_REGISTRAR = `0x${"12".repeat(20)}`;
-
 describe("swarmkeep up after a year", () => {
   after(async () => {
     await stopEveryUp();
     await removeScratchFolders();
   });
 
-  it("renews the registrar's grant at the first start after its year, with the fleets that are not offered, but not after a cancellation", async () => {
+  it("a local mesh needs no new grant after a year, and gives none after a cancellation", async () => {
     const folder = join(await scratchFolder(), "mesh");
     const [port = 0] = await freePorts(6);
     const first = await up(["--data", folder, "--port", String(port), "--acme"]);
@@ -28,9 +26,6 @@ describe("swarmkeep up after a year", () => {
     let clock = {};
     const run = (role: string, ...words: string[]): Promise<string> =>
       succeed([...words, "--data", join(folder, role), ...passphrase], clock);
-    await run("registrar", "fleet", "provision", "offered", "--identity-keys", "1", "--scope", "grp:local/offered");
-    await run("registrar", "fleet", "register", "offered");
-    await run("registrar", "fleet", "hand-over", "--fleet", "3", "--registrar", OTHER_REGISTRAR);
     const [spare, ofSpare] = [join(folder, "..", "spare"), join(folder, "..", "spare.pass")];
     await run("operator", "mesh", "root", "spare", "--out", spare, "--fast-keystore");
     await writeFile(ofSpare, "another passphrase than the founder's", { mode: 0o600 });
@@ -41,27 +36,20 @@ describe("swarmkeep up after a year", () => {
 
     clock = clockAhead(400 * 86_400);
     const second = await up(["--data", folder], clock);
-    expect(second.printed).to.contain("grant 1 has expired; the committee gives another one for a year");
+    expect(second.printed).to.match(/grant +as before/);
     const fleetsByGrant = async () =>
       JSON.parse(await run("registrar", "fleet", "grants", "--json")).grants.map(
         ({ fleets }: { fleets: [] }) => fleets,
       );
     // The second grant is for the names of ACME, whose servers are the first fleet.
-    expect(await fleetsByGrant()).to.deep.equal([[3], [], [1, 2]]);
+    expect(await fleetsByGrant()).to.deep.equal([[1, 2], []]);
     expect(await run("devices/device-1", "device", "enroll")).to.contain("grp:local");
 
     const withSpare = ["--spare", spare, "--spare-passphrase-file", ofSpare, "--out", join(folder, "..", "root.json")];
     expect(await run("operator", "mesh", "root", "replace", ...withSpare)).to.contain("validator approve");
 
-    // A start that was killed between the grant and the move leaves the same state.
-    await run("registrar", "fleet", "hand-over", "--fleet", "3", "--none");
-    await stopEveryUp();
-    const third = await up(["--data", folder], clock);
-    expect(third.printed).to.contain("fleets put under the new grant: 1").and.not.to.contain("gives another one");
-    expect(await fleetsByGrant()).to.deep.equal([[], [], [1, 2, 3]]);
-
     const statement = ["--statement", join(await scratchFolder(), "cancel.json")] as const;
-    await run("operator", "mesh", "cancel-grant", "--grant", "1", "2", "3", "--out", statement[1]);
+    await run("operator", "mesh", "cancel-grant", "--grant", "1", "2", "--out", statement[1]);
     const meshFile = ["--mesh", join(folder, "operator", "mesh.json")];
     for (const number of [1, 2, 3]) {
       await run(`validators/${number}`, "validator", "approve", ...statement, ...meshFile, "--yes");
@@ -72,7 +60,7 @@ describe("swarmkeep up after a year", () => {
     expect(fourth.printed)
       .to.contain("none is given, since a grant was cancelled")
       .and.to.contain("so it gets no names or usages")
-      .and.to.match(/ACME +left out: grant 3 was cancelled \(grant-cancelled\)/);
+      .and.to.match(/ACME +left out: grant 1 was cancelled \(grant-cancelled\)/);
     expect(await fleetsByGrant()).to.deep.equal([]);
   });
 });

@@ -34,7 +34,7 @@ export function withShippedMesh<T>(work: (local: LocalMesh) => Promise<T>): Prom
     await registrar.close();
     await fundFromNode(local.ledger.endpoint, [registrar.address], 100n * 10n ** 18n);
     const grant = { registrar: registrar.address, scopes: ["grp:devices"], indexes: 2_000_000n, candidates: 0n };
-    await giveLocalGrant(local, grant, 365 * DAY);
+    await giveLocalGrant(local, grant);
     return work(local);
   };
   return withMesh(guideParameters(), withRegistrar, VALIDATORS.length);

@@ -315,7 +315,11 @@ export const FILES: readonly SettingsFile[] = [
       scopes: [TEXTS, REQUIRED, "1 to 8 scopes for its devices"],
       indexes: ["number", REQUIRED, "devices that it may register"],
       candidates: ["number", 0, "how many of them may become validators, up to 255"],
-      expiry: ["date or number", REQUIRED, "end of the grant, such as `2030-12-31`, or in seconds since 1970"],
+      expiry: [
+        "date or number",
+        REQUIRED,
+        "end of the grant, such as `2030-12-31`, or in seconds since 1970; `fleet init` writes the end of the year 9999",
+      ],
     } satisfies Rows<GenesisRegistrar>,
   },
   {

@@ -100,18 +100,16 @@ export const DEADLINES = {
   },
   grant: {
     name: "a registrar's grant",
-    lasts: "365 days",
+    lasts: "as the root, or `--lifetime`",
     stops: "its fleets get no new batches or shards, which stops sealing and one-time signatures",
     command: "mesh grant",
-    renewedBy: "`up`",
     warningSeconds: 60 * DAY,
   },
   "name-grant": {
     name: "a grant of names or usages",
-    lasts: "365 days; 10 years in `up`",
+    lasts: "as the root, or `--lifetime`",
     stops: "ACME orders fail, and certificates of devices lose these names or usages",
     command: "mesh grant --domain",
-    renewedBy: "`up`",
     warningSeconds: 60 * DAY,
   },
   shards: {
@@ -267,6 +265,12 @@ export const DEADLINES = {
     stops: "the device gets no certificates",
     command: "device run",
     renewedBy: "`device run`",
+  },
+  "grant-approval": {
+    name: "an operator's approval of a grant",
+    lasts: "7 days",
+    stops: "that validator no longer signs the grant",
+    command: "validator approve",
   },
   proposal: {
     name: "a proposal, or a draft for an external root",

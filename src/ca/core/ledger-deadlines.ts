@@ -2,6 +2,7 @@
 import type { Validity } from "../../base/encoding/x509/x509-root.js";
 import { DEADLINES, type Deadline, deadlineOf, stateOf } from "../../base/statements/deadlines.js";
 import { scopeContains } from "../../base/statements/scope.js";
+import { isLasting } from "../../base/statements/grant-term.js";
 import { covers, grantOptions, isOfHosts, nameSpaceOfScope, shownSpaces } from "./names/name-grants.js";
 import { isOfUsages } from "./profiles/profile-spaces.js";
 import type { Overlap } from "./roots/overlap.js";
@@ -58,7 +59,10 @@ function contains({ scopes }: EndingGrant, inner: string): boolean {
   });
 }
 
-/** Returns each grant's expiry, unless its registrar's longer-lasting grants cover all its scopes and fleets. */
+/**
+ * Returns the expiry of each grant that has a date, unless its registrar's longer-lasting grants cover all its scopes and
+ * fleets.
+ */
 export function grantDeadlines(grants: readonly EndingGrant[], fleets: readonly GrantedFleet[]): Deadline[] {
   const inForce = grants.filter(({ registrar }) => !isNobody(registrar));
   // Group the grants and fleets once instead of searching them for each grant: validators run this every few seconds,
@@ -67,6 +71,7 @@ export function grantDeadlines(grants: readonly EndingGrant[], fleets: readonly 
   const byGrant = Map.groupBy(fleets, ({ grantId }) => grantId);
   return inForce.flatMap((grant) => {
     const { grantId, registrar, indexes, expiry } = grant;
+    if (isLasting(expiry)) return [];
     const scopes = [...grant.scopes];
     const later = (byRegistrar.get(registrar) ?? []).filter((one) => one.expiry > expiry);
     const own = (byGrant.get(grantId) ?? []).map(({ fleetId }) => fleetId);

@@ -27,11 +27,12 @@ import { keysDisabled, meshDissolved } from "../../committee/core/disabled-keys.
 import { HistoryMark } from "../../committee/node/chain/history-mark.js";
 import { readSettings } from "../../daemon/settings.js";
 import { nowSeconds } from "../shared/trust.js";
-import { type Finding, attempt, failure, ok, problem, warning, expiry, timeLeft } from "./finding.js";
+import { type Finding, attempt, failure, ok, problem, warning, timeLeft } from "./finding.js";
 import { checkCandidates } from "./candidate-check.js";
 import { conditionFinding } from "./condition-finding.js";
 import type { Examined } from "./folder-checks.js";
 import { checkBudgets } from "./grant-budgets.js";
+import { deadlineFinding } from "./grant-ends.js";
 import { checkAuthorship, checkLeftOut, checkRootKey } from "./root-checks.js";
 import { checkShards } from "./shard-checks.js";
 import { SYNCHRONISE, checkBundle, clockFinding, reportsOf, tooOldFindings } from "./swarm-checks.js";
@@ -199,7 +200,9 @@ async function checkDeadlines(
   const accounts = await Promise.all(registrars.map(({ path }) => accountOf(path).catch(() => undefined)));
   const isOperator = folders.some(({ role }) => role === "operator" || role === "validator");
   const own = all.filter(({ registrar }) => registrar === undefined || accounts.includes(registrar));
-  const shown = [...new Set([...own, ...(isOperator ? mostUrgent(all, now) : [])])].map((one) => expiry(one, now));
+  const shown = [...new Set([...own, ...(isOperator ? mostUrgent(all, now) : [])])].map((one) =>
+    deadlineFinding(one, now),
+  );
   return first === undefined ? shown : [timeLeft(first, status.signing.canSign, now), ...shown];
 }
 

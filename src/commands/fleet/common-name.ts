@@ -2,7 +2,7 @@
 import { type Command, Option } from "commander";
 
 import { visibleText } from "../../base/statements/text.js";
-import { when } from "../../base/statements/time.js";
+import { grantEndText } from "../../base/statements/grant-term.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { withRegistrar } from "../shared/sessions.js";
@@ -57,7 +57,7 @@ async function commonName(context: CommandContext, options: CommonNameOptions, f
             : [`devices      ${names.size}, each from its next certificate on; device ${first[0]} is ${first[1]}`]),
           ...(until === undefined
             ? []
-            : [`granted      until ${when(until)}; certificates with these names end by then`]),
+            : [`granted      until ${grantEndText(until)}; certificates with these names end by then`]),
           ...(settings === undefined ? [] : reportSettings(context, settings)),
         ].join("\n"),
       );

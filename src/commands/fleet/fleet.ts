@@ -6,8 +6,7 @@ import { needsAgent } from "../../fleet/agent-need.js";
 import { decodeRecord } from "../../fleet/batch-folder.js";
 import { isTlsOnly } from "../../fleet/tls-only-keys.js";
 import { writeProvisioning } from "../../fleet/factory.js";
-import { MAXIMUM_SCOPES } from "../../operator/proposals/kinds/grant.js";
-import { expiryOf } from "../../operator/proposals/proposal-kind.js";
+import { MAXIMUM_SCOPES, grantExpiryOf } from "../../operator/proposals/kinds/grant.js";
 import { copyRegistrarFolder, createRegistrarFolder, prepareRegistrarFolder } from "../../fleet/registrar-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
@@ -68,7 +67,7 @@ export function register(group: Command): void {
         )
         .option("--scope <scope...>", "before the mesh is founded: request a grant for these scopes in its genesis")
         .option("--indexes <number>", "number of devices in the requested grant")
-        .option("--lifetime <time>", "lifetime of the requested grant", "365d"),
+        .option("--lifetime <time>", "lifetime of the requested grant (default: as long as the root)"),
     ),
     "it contains the mesh",
   )
@@ -113,7 +112,7 @@ interface InitOptions extends KeystoreOptions, TokenOptions, CustodyOptions {
   readonly copyOf?: string;
   readonly scope?: readonly string[];
   readonly indexes?: string;
-  readonly lifetime: string;
+  readonly lifetime?: string;
 }
 
 function incomplete(): never {
@@ -145,7 +144,7 @@ async function initBeforeMesh(context: CommandContext, options: InitOptions, cus
       },
     );
   }
-  const grant = { scopes, indexes, expiry: Number(expiryOf(options)) };
+  const grant = { scopes, indexes, expiry: Number(grantExpiryOf(options)) };
   const [folder, kept] = [context.dataFolder("registrar"), await keptAccount(options, custody, "of a new mesh")];
   const made = await prepareRegistrarFolder(folder, await context.passphrase(), grant, keystoreCost(options), kept);
   context.print(

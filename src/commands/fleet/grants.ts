@@ -5,7 +5,7 @@ import { ZeroAddress } from "ethers";
 import { parseAddress } from "../../ledger/address.js";
 import { GRANT_COUNTING } from "../../ledger/release.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { when } from "../../base/statements/time.js";
+import { grantEndText } from "../../base/statements/grant-term.js";
 import { type CommandContext, action, alignColumns } from "../../terminal/command.js";
 import { fleetNumbers } from "../shared/fleet-option.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
@@ -54,7 +54,7 @@ async function list(context: CommandContext): Promise<void> {
       const rows = grants.map(({ grant, scopes, devices, left, expires, fleets }) => [
         String(grant),
         `${left} of ${devices}`,
-        when(expires),
+        grantEndText(expires),
         fleets.join(", ") || "none",
         shownSpaces(scopes),
       ]);

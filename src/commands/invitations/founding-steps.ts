@@ -8,6 +8,7 @@ import { readLimited, writeIfAbsent } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { formatMeshFile, readMeshFile } from "../../base/runtime/mesh-file.js";
 import { decodeText } from "../../base/statements/text.js";
+import { LASTING_EXPIRY } from "../../base/statements/grant-term.js";
 import { CHAIN_FILE } from "../../chain/chain-file.js";
 import { awaitChain, foundChain } from "../../chain/founding.js";
 import type { NodeFolder } from "../../chain/node-folder.js";
@@ -23,7 +24,6 @@ import type { Waiting } from "../../invitation/waiting.js";
 import { missingForKeys } from "../../operator/mesh/first-keys.js";
 import { foundingMembers } from "../../operator/mesh/founders.js";
 import { operatorOf, parseMember, parseRegistrar } from "../../operator/mesh/genesis.js";
-import { expiryOf } from "../../operator/proposals/proposal-kind.js";
 import { type CommandContext, perform } from "../../terminal/command.js";
 import { certify, deploy } from "../mesh/found.js";
 import type { KeystoreOptions } from "../shared/options.js";
@@ -32,9 +32,6 @@ import { expectInvitedHosts } from "./founding-checks.js";
 import { waitAsHost } from "./hosting.js";
 import { announce, announceRoster } from "./options.js";
 import { reopenSpare } from "./spare-step.js";
-
-/** As for `fleet init --scope`. */
-const GRANT_LIFETIME = "365d";
 
 export interface Founding extends KeystoreOptions {
   readonly data: string;
@@ -55,7 +52,7 @@ export interface Founding extends KeystoreOptions {
 export function fileOfGuest({ part, offer: { account, node } }: Arrived): string {
   const fields =
     part.kind === "registrar"
-      ? { account, scopes: [part.scope], indexes: part.devices, expiry: Number(expiryOf({ lifetime: GRANT_LIFETIME })) }
+      ? { account, scopes: [part.scope], indexes: part.devices, expiry: LASTING_EXPIRY }
       : { account, operator: operatorOf(part.name), name: part.name, node };
   return `${JSON.stringify(fields, undefined, 2)}\n`;
 }

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 
 import { checkedNameSpace } from "../../base/encoding/x509/name-spaces.js";
-import { when } from "../../base/statements/time.js";
+import { grantEndText } from "../../base/statements/grant-term.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { meshFileOf, withOperator } from "../shared/sessions.js";
 import { withLedger, withSender } from "../../committee/client/ledger.js";
@@ -106,7 +106,7 @@ async function show(context: CommandContext, options: { readonly mesh?: string }
   const grants = names.grants.map((grant) => ({ ...grant, obstacle: obstacleOf(grant, names) }));
   const lines = grants.map(({ grantId, space, registrar, expiry, obstacle }) => {
     const note = obstacle === undefined ? "" : `; ${obstacle}`;
-    return `${`grant ${grantId}`.padEnd(12)} ${shownSpace(space)} for ${registrar} until ${when(expiry)}${note}`;
+    return `${`grant ${grantId}`.padEnd(12)} ${shownSpace(space)} for ${registrar} until ${grantEndText(expiry)}${note}`;
   });
   context.print(
     { permitted: names.permitted, shared: names.shared, grants },

@@ -72,7 +72,7 @@ export function registerApprove(group: Command): void {
         for (const request of [proposed.request, ...proposed.further]) {
           const name = approvalName(request, proposedDigest(proposed, request), proposed.recipient);
           if (options.yes === true) await approve(folder, name, request);
-          approved &&= await isApproved(folder, name);
+          approved &&= await isApproved(folder, name, request);
         }
         if (repair !== undefined) {
           if (options.yes === true) await approveRepair(path, repair);

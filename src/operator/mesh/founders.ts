@@ -10,7 +10,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { formatEther } from "../../base/statements/ether.js";
 import { OPEN_ADMISSION, quorumOf } from "../../base/statements/quorum.js";
 import { quotedText } from "../../base/statements/text.js";
-import { when } from "../../base/statements/time.js";
+import { grantEndText } from "../../base/statements/grant-term.js";
 import { nameSpaceOfScope } from "../../ca/core/names/name-grants.js";
 import { describeSpace, spaceWarnings } from "../../ca/core/names/space-words.js";
 import { isOfUsages } from "../../ca/core/profiles/profile-spaces.js";
@@ -100,7 +100,7 @@ export function describeGenesis(plan: GenesisPlan, gas: bigint | undefined, cost
           ...spaceWarnings([space]),
         ])
         .map((line) => `             ${line}`),
-      `             until ${when(Number(expiry))}; ${candidates} of them may become validators`,
+      `             until ${grantEndText(expiry)}; ${candidates} of them may become validators`,
     ]),
     `quorum       ${t} of ${n} sign; ${parameters.admission === OPEN_ADMISSION ? "any account can join" : "the committee admits others"}, with a stake of ${stake}`,
     ...(parameters.epochSeconds === 0

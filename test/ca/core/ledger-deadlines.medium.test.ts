@@ -12,6 +12,8 @@ import {
   remedyOf,
   stateOf,
 } from "../../../src/base/statements/deadlines.js";
+import { LASTING_EXPIRY } from "../../../src/base/statements/grant-term.js";
+import { deadlineFinding } from "../../../src/commands/doctor/grant-ends.js";
 import { asServiceCommands } from "../../../src/base/statements/service-commands.js";
 import { grantDeadlines, mostUrgent } from "../../../src/ca/core/ledger-deadlines.js";
 import { scopeOfNameSpace } from "../../../src/ca/core/names/name-grants.js";
@@ -43,6 +45,18 @@ describe("deadlines", () => {
   it("warn 60 days before the end of a grant", () => {
     const states = deadlines([{}]).flatMap((one) => [304, 305, 364, 366].map((day) => stateOf(one, day * DAY)));
     expect(states).to.deep.equal(["valid", "due", "due", "ended"]);
+  });
+
+  it("a grant that lasts as long as the root has no deadline", () => {
+    expect(deadlines([{ expiry: LASTING_EXPIRY }, { expiry: LASTING_EXPIRY, ...NAMES }], 1)).to.deep.equal([]);
+  });
+
+  it("doctor names the last renewal of a grant of a year at once, and passes a later end that operators chose", () => {
+    const findings = deadlines([{}, NAMES, { ...LATER, registrar: "0xCd" }], 1).map((one) => deadlineFinding(one, 0));
+    expect(findings.map(({ level }) => level)).to.deep.equal(["warning", "warning", "ok"]);
+    expect(findings[0]?.remedy)
+      .to.contain("`swarmkeep mesh grant --registrar 0xAb --scope grp:a --indexes 9`")
+      .and.to.contain("`swarmkeep fleet take --fleet 7`");
   });
 
   it("give the steps that are left until a grant is renewed", () => {

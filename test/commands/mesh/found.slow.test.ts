@@ -6,6 +6,7 @@ import { p256 } from "@noble/curves/nist.js";
 import { expect } from "chai";
 import { id } from "ethers";
 
+import { LASTING_EXPIRY } from "../../../src/base/statements/grant-term.js";
 import { blstBls } from "../../../src/base/runtime/blst.js";
 import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { silentLogger } from "../../../src/base/runtime/log.js";
@@ -77,6 +78,8 @@ describe("mesh found and mesh next", () => {
     for (const folder of ["operator", "other"]) await init(folder, "mesh", "init", "--local", "--seats", "4");
     for (const [i, name] of [...NAMES, "Latecomer"].entries()) await initValidator(i, name);
     await init("registrar", "fleet", "init", "--scope", "grp:plant", "--indexes", "100");
+    const request = await readFile(join(top, "registrar", "initial-grant.json"), "utf8");
+    expect(JSON.parse(request), "a grant that lasts as long as the root").to.include({ expiry: LASTING_EXPIRY });
     for (const folder of ["nobody", "operator", "v0", "registrar"]) early.set(folder, await next(folder));
     await setBalance("operator", 100n * ETHER);
     first = await found("operator");

@@ -9,6 +9,8 @@ import { GRANT } from "../../../src/operator/proposals/kinds/grant.js";
 import { PUBLIC_PARAMETERS, formatParameters, parseParameters } from "../../../src/committee/client/parameters.js";
 import { parseProposal } from "../../../src/operator/proposals/kinds.js";
 import { formatMeshFile, readMeshFile } from "../../../src/base/runtime/mesh-file.js";
+import { LASTING_EXPIRY } from "../../../src/base/statements/grant-term.js";
+import { fileOfGuest } from "../../../src/commands/invitations/founding-steps.js";
 import { decodeText } from "../../../src/base/statements/text.js";
 import { formatTokenFile, parseTokenFile } from "../../../src/committee/client/token-file.js";
 import { readSettings } from "../../../src/daemon/settings.js";
@@ -101,6 +103,11 @@ describe("files that people edit", () => {
       expect((error as Error).message).to.match(/line 3, column 3: a comma or } is missing before "/);
     });
   }
+
+  it("the grant of a registrar that joins a founding by invitation lasts as long as the root", () => {
+    const guest = { part: { kind: "registrar", scope: "grp:a", devices: 1 }, offer: { account: ADDRESS } };
+    expect(parseRegistrar(fileOfGuest(guest as never), "r.json").expiry).to.equal(BigInt(LASTING_EXPIRY));
+  });
 
   it("a grant may have a date as its expiry", () => {
     const grant = { account: ADDRESS, scopes: ["grp:a"], indexes: 1, expiry: "2030-12-31" };

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 
 import { expect } from "chai";
 
+import { LASTING_EXPIRY } from "../../../src/base/statements/grant-term.js";
 import { output } from "../../../scripts/tooling/packages/files.js";
 import { IN_PRODUCTION } from "../../docs/guides/pages.js";
 import { LAST_RELEASE } from "../../e2e/released-program.js";
@@ -86,7 +87,7 @@ describe(`the upkeep of a mesh that ${FORMER} has founded`, function () {
     await expectIssuanceAndRevocation(mesh, "M-003");
     const [renewed] = (await grants()).filter(({ fleets }) => fleets.includes(1)) as [Grant];
     expect(renewed.grant).to.be.above(former.grant);
-    expect(renewed.expires).to.be.above(former.expires);
+    expect(renewed.expires).to.equal(LASTING_EXPIRY);
     expect(renewed.left).to.be.below(renewed.devices);
   });
 

@@ -15,7 +15,7 @@ import {
   withoutWildcard,
 } from "../../../base/encoding/x509/name-spaces.js";
 import { shellWord } from "../../../base/statements/shell.js";
-import { when } from "../../../base/statements/time.js";
+import { grantEndText } from "../../../base/statements/grant-term.js";
 import {
   coversText,
   grantOptionOf,
@@ -163,8 +163,8 @@ function expectPermitted(name: string, permitted: readonly string[]): void {
 function takenBy(name: string, { grantId, registrar, space, expiry }: NameGrant): Refusal {
   return nameRefused(
     name,
-    `grant ${grantId} gives ${shownSpace(space)} to another registrar, ${registrar}, until ${when(expiry)}`,
-    "Use another name, or ask that registrar. The validators' operators can grant it again after that time, or after `swarmkeep mesh cancel-grant`.",
+    `grant ${grantId} gives ${shownSpace(space)} to another registrar, ${registrar}, until ${grantEndText(expiry)}`,
+    "Use another name, or ask that registrar. The validators' operators can grant it again once that grant has ended, for example by `swarmkeep mesh cancel-grant`.",
   );
 }
 

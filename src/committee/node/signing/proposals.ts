@@ -59,5 +59,5 @@ async function isForApprovedRecipient(
   const grant = name === "FleetTransfer" ? projection.grants.get(values["grantId"] as bigint) : undefined;
   if (grant === undefined) return false;
   const open = { name, values: { ...values, grantId: ANY_GRANT } };
-  return isApproved(folder, approvalName(open, governedDigest(context, open), grant.registrar));
+  return isApproved(folder, approvalName(open, governedDigest(context, open), grant.registrar), open);
 }

@@ -9,6 +9,7 @@ import { ShardsCard } from "../shards/parts.js";
 import { Device } from "./device.js";
 import { policyFacts, tenant } from "./parts.js";
 import type { BatchLine, FleetDetail, FleetLine, FleetTotals, GrantLine, TenantDetail } from "./view.js";
+import { isLasting } from "../../../base/statements/grant-term.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
   switch (path) {
@@ -91,6 +92,7 @@ function Left({ grant: { left, indexes, deviceScopes, cancelledBy } }: { grant: 
 }
 
 function Ends({ at }: { at: number }): JSX.Element {
+  if (isLasting(at)) return <>with the root</>;
   return at < Date.now() / 1000 ? (
     <>
       <Badge tone="warning">expired</Badge> <Time at={at} />

@@ -17,8 +17,8 @@ import { parseAddress } from "../../../ledger/address.js";
 import { GRANT_COUNTING } from "../../../ledger/release.js";
 import { checkedScope, parseCount } from "../../../base/runtime/option-values.js";
 import { isScope } from "../../../base/statements/scope.js";
-import { when } from "../../../base/statements/time.js";
 import { MAXIMUM_SERIALS_PER_DEVICE } from "../../../base/statements/x509.js";
+import { LASTING_EXPIRY, grantEndText } from "../../../base/statements/grant-term.js";
 import type { MeshLedger } from "../../../committee/client/ledger.js";
 import { badStatement } from "../proposal-fields.js";
 import { type Proposal, ProposalKind, expiryOf, optionMissing } from "../proposal-kind.js";
@@ -44,13 +44,18 @@ interface GrantOptions extends DeviceNameOptions {
   readonly domain?: readonly string[];
   readonly indexes?: string;
   readonly gatewayCandidates: string;
-  readonly lifetime: string;
+  readonly lifetime?: string;
 }
 
 /** Limit of one grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol); each name space or usage counts as a scope. */
 export const MAXIMUM_SCOPES = 8;
 /** Limit of one grant: the ledger counts candidates in a byte. */
 export const MAXIMUM_CANDIDATES = 255;
+
+/** Returns the expiry of a new grant, in seconds since 1970. @throws SwarmkeepError `bad-duration` */
+export function grantExpiryOf({ lifetime }: { readonly lifetime?: string }): bigint {
+  return lifetime === undefined ? BigInt(LASTING_EXPIRY) : expiryOf({ lifetime });
+}
 
 const namesIn = (scopes: readonly string[]): string[] => scopes.flatMap((scope) => nameSpaceOfScope(scope) ?? []);
 
@@ -100,7 +105,10 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
         "number of gateways among them that may become candidates for the committee",
         "0",
       ],
-      ["--lifetime <time>", "how long the registrar may register devices and use the names", "365d"],
+      [
+        "--lifetime <time>",
+        "how long the registrar may register devices and use the names (default: as long as the root)",
+      ],
     ],
   },
   propose(_, options) {
@@ -125,7 +133,7 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
       scopes,
       indexes: BigInt(parseCount(indexes, "--indexes", MAXIMUM_INDEXES)),
       candidates: BigInt(parseCount(gatewayCandidates, "--gateway-candidates", MAXIMUM_CANDIDATES)),
-      expiry: expiryOf(options),
+      expiry: grantExpiryOf(options),
       salt: toHex0x(randomBytes(32)),
     };
   },
@@ -157,10 +165,11 @@ export const GRANT = new ProposalKind<"Grant", GrantFields, GrantOptions>({
       ...(others.length === 0 ? [] : [`  within    ${others.join(", ")}`]),
       ...(hosts.length === 0 ? [] : [`  and has   all names in ${hosts.join(", ")}, for its servers and devices`]),
       ...names.flatMap((space) => (isOfHosts(space) ? [] : `  and has   ${describeSpace(space)}`)),
-      `  until     ${when(Number(expiry))}`,
+      `  until     ${grantEndText(expiry)}`,
       ...(candidates === 0n ? [] : [`  of which  ${candidates} gateways may become candidates for the committee`]),
       `  in mesh   ${meshId}, chain ${chainId}, fleet registry ${fleets}`,
       "Each of these devices can get certificates of this mesh. The ledger accepts the grant once.",
+      "An approval of this grant lapses after seven days.",
       ...(names.length === hosts.length
         ? []
         : ["It can put these names and usages into the certificates of all its devices."]),

@@ -12,6 +12,7 @@ import { parseAddress } from "../../../ledger/address.js";
 import type { Grant } from "../../../ledger/projection.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { retry } from "../../../base/runtime/retry.js";
+import { LASTING_EXPIRY } from "../../../base/statements/grant-term.js";
 import { meshNames } from "../../names/mesh-names.js";
 import { MAXIMUM_NUMBERS, grantsAndFleets, noGrant, numbersOf } from "../../../fleet/grants.js";
 import { expectGrantable, nameSpaceOfScope } from "../../../ca/core/names/name-grants.js";
@@ -50,7 +51,6 @@ interface ReplacementOptions {
 }
 
 const KIND = "swarmkeep-registrar-replacement/1";
-const YEAR = 365n * 86_400n;
 /** Members sign a transfer once the new grant is final, which takes seconds on a local chain. */
 const FINALITY = { attempts: 8, milliseconds: 4_000 } as const;
 
@@ -97,7 +97,7 @@ async function propose(ledger: MeshLedger, options: ReplacementOptions): Promise
       scopes: [...grant.scopes].filter((scope) => !isExpired || nameSpaceOfScope(scope) === undefined),
       indexes: rest.remaining || 1n,
       candidates: rest.candidates,
-      expiry: grant.expiry < expiry ? now + YEAR : grant.expiry,
+      expiry: grant.expiry < expiry ? BigInt(LASTING_EXPIRY) : grant.expiry,
       salt: toHex0x(randomBytes(32)),
       fleetIds,
     });

@@ -7,6 +7,7 @@ import { MAXIMUM_GAS, mostGas } from "../../../ledger/transaction-cost.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { REVOCATION_REASON_NAMES, findReason, revocationReason } from "../../../base/statements/revocation-reason.js";
 import { when } from "../../../base/statements/time.js";
+import { grantEndText } from "../../../base/statements/grant-term.js";
 import { fleetIn, numbersOf } from "../../../fleet/grants.js";
 import {
   type DeviceRange,
@@ -216,7 +217,7 @@ async function fleetNotes(ledger: MeshLedger, devices: readonly DeviceRange[]): 
     if (remaining === 0n || expiry < now) continue;
     const end = `${hasRemedies ? "" : "`mesh migrate` and "}\`mesh cancel-grant\``;
     lines.push(
-      `${registrar} can register ${remaining} more under grant ${grantId}, until ${when(Number(expiry))} or ${end}.`,
+      `${registrar} can register ${remaining} more under grant ${grantId}, until ${grantEndText(expiry)} or ${end}.`,
     );
   }
   return lines;

@@ -1,6 +1,7 @@
 /** Permission to request signatures from a validator, and requests that it must refuse, from any client. */
-import { readFile, readdir, rm } from "node:fs/promises";
+import { readFile, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { mock } from "node:test";
 
 import { keccak_256 } from "@noble/hashes/sha3.js";
 import { expect } from "chai";
@@ -15,12 +16,13 @@ import {
   encodeRevokeRequest,
   encodeSignedRevocation,
 } from "../../../../src/ca/core/messages.js";
-import { encodeStatementRequest } from "../../../../src/committee/core/api.js";
+import { type StatementRequest, encodeStatementRequest } from "../../../../src/committee/core/api.js";
 import { MAXIMUM_WORDS, revocationEntries, revocationDigest } from "../../../../src/ca/core/revocation.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { LIGHT_KDF, openSealer } from "../../../../src/base/runtime/sealed-file.js";
 import { statementDigest } from "../../../../src/base/statements/eip712.js";
 import { ANY_GRANT, approvalName } from "../../../../src/committee/core/open-transfer.js";
+import { systemClock } from "../../../../src/base/runtime/clock.js";
 import { approve } from "../../../../src/committee/node/signing/approvals.js";
 import { coSignStatement, governedDigest } from "../../../../src/committee/node/signing/proposals.js";
 import { meshContext } from "../../../../src/committee/node/mesh-context.js";
@@ -68,6 +70,8 @@ function world(): { signingStatus: SigningStatus; signed: Uint8Array[] } {
 
 const sign = (by: { signingKey: Wallet["signingKey"] }, digest: Uint8Array): Uint8Array =>
   getBytes(by.signingKey.sign(digest).serialized);
+
+const WEEK = 7 * 86_400;
 
 describe("requests to a validator", () => {
   after(removeScratchFolders);
@@ -190,6 +194,35 @@ describe("requests to a validator", () => {
     expect(signed).to.deep.equal([]);
     expect(await ask(statement)).to.equal("done");
     expect(signed).to.deep.equal([governedDigest(context, statement)]);
+  });
+
+  it("a validator signs a grant only within seven days of its approval, and other statements also later", async () => {
+    const [{ signingStatus }, folder] = [world(), await scratchFolder()];
+    const terms = { scopesHash: toBytes(1, 32), indexes: 5n, candidates: 0n, expiry: 9n, salt: toBytes(2, 32) };
+    const grant = { name: "Grant", values: { registrar: getBytes(address(9)), ...terms } } as const;
+    const cancellation = { name: "GrantCancellation", values: { grantId: 1n, expiry: 9n } } as const;
+    const ask = (statement: StatementRequest) =>
+      codeOf(coSignStatement(context, signingStatus, folder, encodeStatementRequest(statement), async () => 0n));
+    let passed = 0;
+    const clock = mock.method(systemClock, "now", () => Date.UTC(2030, 0) + 1_000 * passed);
+    try {
+      for (const statement of [grant, cancellation])
+        await approve(folder, governedDigest(context, statement), statement);
+      const answers = [];
+      for (passed of [WEEK - 1, -WEEK, WEEK]) answers.push(await ask(grant));
+      expect(answers).to.deep.equal(["done", "not-approved", "not-approved"]);
+      expect(await ask(cancellation)).to.equal("done");
+      await approve(folder, governedDigest(context, grant), grant);
+      expect(await ask(grant), "approved again").to.equal("done");
+
+      const path = join(folder, `${Buffer.from(governedDigest(context, grant)).toString("hex")}.json`);
+      for (const stored of ['{ "name": "Grant" }', "null", "{"]) {
+        await writeFile(path, stored);
+        expect(await ask(grant), "without a time, as 0.7.0 stores it, or damaged").to.equal("not-approved");
+      }
+    } finally {
+      clock.mock.restore();
+    }
   });
 
   it("signs an approved cancellation only once the root CA has requested that recovery", async () => {
