@@ -34,9 +34,10 @@ async function fileWith(folder: string, name: string, bytes: Uint8Array): Promis
 async function command(folder: string, one: BundleCase, words: readonly string[]): Promise<string> {
   const trust = ["--bundle", await fileWith(folder, "bundle", one.bundle), "--root", bytesToHex(one.rootFingerprint)];
   const state = ["--memory", join(folder, "heads.json"), "--data", join(folder, "no-device")];
+  const offline = words[1] === "verify" ? ["--offline"] : [];
   const clock = mock.method(Date, "now", () => 1000 * (one.now as number));
   try {
-    const { code, stderr } = await swarmkeepInProcess([...words, ...trust, ...state, "--offline", "--json"]);
+    const { code, stderr } = await swarmkeepInProcess([...words, ...trust, ...state, ...offline, "--json"]);
     return code === 0 ? "accepted" : (JSON.parse(stderr) as { error: { code: string } }).error.code;
   } finally {
     clock.mock.restore();
