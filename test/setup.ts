@@ -2,6 +2,7 @@
 import { enableCompileCache } from "node:module";
 import { relative, sep } from "node:path";
 
+import { BACKUP_VARIABLES } from "./backup-key.js";
 import { IS_LONG_RUN } from "./long-run.js";
 import { COMPILE_CACHE, SCRYPT_CACHE_OPTION } from "./program-caches.js";
 import "./property-seed.js";
@@ -24,6 +25,7 @@ if (process.env["NODE_V8_COVERAGE"] === undefined) enableCompileCache(COMPILE_CA
 export function mochaGlobalSetup(): void {
   const { env } = process;
   env["NODE_ENV"] ??= "test";
+  Object.assign(env, BACKUP_VARIABLES);
   env["NODE_COMPILE_CACHE"] = COMPILE_CACHE;
   env["NODE_OPTIONS"] = `${env["NODE_OPTIONS"] ?? ""} ${SCRYPT_CACHE_OPTION}`;
   // The proxy of this machine remains for package managers.

@@ -36,7 +36,11 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
     beside("survive-outage", "abandon parameters"),
     harmless(beside("confirmations", "abandon")),
   ],
-  "mesh root replace": [beside("token key-label root-key", "spare"), without("spare-passphrase-file", "spare")],
+  "mesh root replace": [
+    beside("token key-label root-key", "spare"),
+    without("spare-passphrase-file identity-file", "spare"),
+    beside("identity-file", "spare-passphrase-file"),
+  ],
   "validator exit": [beside("former", "abandoned")],
   "validator withdraw": [beside("former", "abandoned")],
   "device new": [beside("allow-overlap", "fleet")],

@@ -16,7 +16,7 @@ import {
 import { readIfPresent, replaceErasing, writeAtomically } from "../base/runtime/atomic-file.js";
 import { readBlsKeystore, writeBlsKeystore } from "../base/runtime/bls-keystore.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
-import { type KdfCost, type Sealer, STRONG_KDF, addRecipient, openSealer } from "../base/runtime/sealed-file.js";
+import { type KdfCost, type Sealer, STRONG_KDF, openSealer } from "../base/runtime/sealed-file.js";
 import { parseEndpoint, parseListen } from "../base/net/endpoint.js";
 import { checkInterfaces } from "../base/net/mdns/links.js";
 import { type TlsIdentity, generateTlsKey, tlsIdentity } from "../base/net/tls-identity.js";
@@ -106,7 +106,6 @@ export async function initialiseValidator(
 ): Promise<string> {
   checkSettings(settings);
   const sealer = await openSealer(folder.file(KDF_FILE), passphrase, cost);
-  await addRecipient(folder.file(KDF_FILE), passphrase);
   if ((await readIfPresent(folder.file(TLS_FILE))) === undefined) await writeNewTlsKey(folder, sealer);
   try {
     if (settings.ipfs !== undefined) await initialiseIpfs(folder, sealer, ipfsNetwork);
@@ -201,7 +200,6 @@ async function unsealTls(folder: DataFolder, sealer: Sealer): Promise<TlsIdentit
 /** Unlocks the keys. @throws SwarmkeepError `wrong-passphrase`, `file-missing` and others of the keystores */
 export async function openKeys(folder: DataFolder, passphrase: string): Promise<ValidatorKeys> {
   const sealer = await openSealer(folder.file(KDF_FILE), passphrase);
-  await addRecipient(folder.file(KDF_FILE), passphrase);
   const tls = await unsealTls(folder, sealer);
   const { privateKey } = await readAccountKeystore(folder.file(ACCOUNT_FILE), passphrase);
   const { secretKey } = await readBlsKeystore(folder.file(IDENTITY_FILE), passphrase);

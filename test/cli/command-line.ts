@@ -18,7 +18,7 @@ export function swarmkeep(
   words: readonly string[],
   environment: Readonly<Record<string, string>> = { SWARMKEEP_PASSPHRASE: PASSPHRASE },
 ): Promise<Outcome> {
-  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("SWARMKEEP_"));
+  const inherited = Object.entries(process.env).filter(([name]) => !/^SWARMKEEP_(?!BACKUP_)/.test(name));
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [MAIN, ...words], {
       env: { ...Object.fromEntries(inherited), ...environment },

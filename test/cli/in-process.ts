@@ -14,7 +14,7 @@ export async function swarmkeepInProcess(
     printed[name] += Buffer.from(text).toString();
     return true;
   };
-  const inherited = Object.entries(env).filter(([name]) => !name.startsWith("SWARMKEEP_"));
+  const inherited = Object.entries(env).filter(([name]) => !/^SWARMKEEP_(?!BACKUP_)/.test(name));
   process.env = { ...Object.fromEntries(inherited), ...environment };
   [stdout.write, stderr.write] = [into("stdout"), into("stderr")];
   try {

@@ -1,6 +1,6 @@
 /** Scenario: a founder, four sites and a registrar found a consortium by invitation, a registrar is replaced, and a fifth site joins. */
 import { existsSync } from "node:fs";
-import { copyFile, readFile, rename, writeFile } from "node:fs/promises";
+import { copyFile, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -8,7 +8,7 @@ import { expect } from "chai";
 import { httpRequest } from "../../src/base/net/http-request.js";
 import { readChainFile } from "../../src/chain/chain-file.js";
 import { allNodes } from "../../src/chain/roster.js";
-import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
+import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { skipWithout } from "../chain/sites.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { FAST, Machine, SITES, resultOf } from "./invited-machine.js";
@@ -164,9 +164,6 @@ describe("a founding by invitation", function () {
         .map(({ check, message }: { check: string; message: string }) => `${check}: ${message}`);
     expect(await complaints(north)).to.deep.equal([]);
     expect(await complaints(registrar)).to.deep.equal([]);
-    const spare = join(founder.home, ".swarmkeep", "spare-root");
-    expect(await complaints(founder)).to.deep.equal([`root-key: the spare key is still on this machine, in ${spare}`]);
-    await rename(spare, join(await scratchFolder(), "safe"));
     expect(await complaints(founder)).to.deep.equal([]);
 
     expect((await registrar.run("mesh status --mesh " + registrar.file("mesh.json"))).timeLeft.seconds).to.be.above(
@@ -186,7 +183,7 @@ describe("a founding by invitation", function () {
   it("backs up the keys of a reading node, but not its blocks", async () => {
     for (const machine of [founder, registrar]) {
       const [archive, restored] = [join(machine.home, "backup"), join(machine.home, "restored")];
-      expect((await machine.run(`backup --data ${machine.file()} --out ${archive}`)).plain).to.deep.equal([]);
+      await machine.run(`backup --data ${machine.file()} --out ${archive}`);
       await machine.run(`restore ${archive} --data ${restored}`);
       expect(["keys.json", "data"].map((name) => existsSync(join(restored, "chain", name)))).to.deep.equal([
         true,

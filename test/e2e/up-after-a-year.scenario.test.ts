@@ -1,5 +1,4 @@
 /** Scenario: a user continues the mesh of `swarmkeep up` after more than a year. */
-import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -26,12 +25,7 @@ describe("swarmkeep up after a year", () => {
     let clock = {};
     const run = (role: string, ...words: string[]): Promise<string> =>
       succeed([...words, "--data", join(folder, role), ...passphrase], clock);
-    const [spare, ofSpare] = [join(folder, "..", "spare"), join(folder, "..", "spare.pass")];
-    await run("operator", "mesh", "root", "spare", "--out", spare, "--fast-keystore");
-    await writeFile(ofSpare, "another passphrase than the founder's", { mode: 0o600 });
-    expect(await run("../spare", "passphrase", "change", "--new-passphrase-file", ofSpare)).to.contain(
-      "spare root key",
-    );
+    await run("operator", "mesh", "root", "spare", "--fast-keystore");
     await stopEveryUp();
 
     clock = clockAhead(400 * 86_400);
@@ -45,7 +39,7 @@ describe("swarmkeep up after a year", () => {
     expect(await fleetsByGrant()).to.deep.equal([[1, 2], []]);
     expect(await run("devices/device-1", "device", "enroll")).to.contain("grp:local");
 
-    const withSpare = ["--spare", spare, "--spare-passphrase-file", ofSpare, "--out", join(folder, "..", "root.json")];
+    const withSpare = ["--spare", join(folder, "operator", "spare-root"), "--out", join(folder, "..", "root.json")];
     expect(await run("operator", "mesh", "root", "replace", ...withSpare)).to.contain("validator approve");
 
     const statement = ["--statement", join(await scratchFolder(), "cancel.json")] as const;

@@ -12,7 +12,6 @@ import { FakeClock } from "../../src/base/runtime/clock.js";
 import { formatMeshFile, readMeshFile } from "../../src/base/runtime/mesh-file.js";
 import { confirmGuests } from "../../src/commands/invitations/confirmation.js";
 import { expectDistinct, expectInvitedHosts } from "../../src/commands/invitations/founding-checks.js";
-import { expectSpareFolder } from "../../src/commands/invitations/spare-step.js";
 import { CHAIN_PARAMETERS } from "../../src/committee/client/chains.js";
 import { checkedChain, claimFolder, isInvited, storeChain, storeMesh } from "../../src/invitation/guest-folder.js";
 import { GuestList } from "../../src/invitation/guest-list.js";
@@ -316,20 +315,6 @@ describe("the reception of invited guests", () => {
     expect(await endpointWith("192.0.2.2", { chainListen: "0.0.0.0:7500" })).to.equal("192.0.2.1:7500");
     expect(await endpointWith("192.0.2.2", { chainEndpoint: "a.example:9000" })).to.equal("a.example:9000");
     expect(await endpointWith("192.0.2.2")).to.equal("a.example:9000");
-  });
-
-  it("wants an empty folder for the spare key, outside the founder's", async () => {
-    const [data, other] = [await scratchFolder(), await scratchFolder()];
-    expect(await codeOf(expectSpareFolder(join(other, "spare"), data, false))).to.equal("done");
-    for (const path of [data, join(data, "spare"), other])
-      expect(await codeOf(expectSpareFolder(path, data, false))).to.equal("bad-spare-folder");
-  });
-
-  it("creates no other folder for the spare key once the founding is confirmed", async () => {
-    const [data, other] = [await scratchFolder(), await scratchFolder()];
-    expect(await codeOf(expectSpareFolder(other, data, true))).to.equal("done");
-    for (const path of [data, join(other, "spare")])
-      expect(await codeOf(expectSpareFolder(path, data, true))).to.equal("bad-spare-folder");
   });
 
   it("leaves a folder of another founding alone", async () => {

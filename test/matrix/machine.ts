@@ -11,7 +11,7 @@ const PIN = "2468";
 
 export function prepareMachine(folder: string): void {
   const [settings, tokens] = [join(folder, "softhsm2.conf"), join(folder, "tokens")];
-  for (const name of Object.keys(process.env)) if (name.startsWith("SWARMKEEP_")) delete process.env[name];
+  for (const name of Object.keys(process.env)) if (/^SWARMKEEP_(?!BACKUP_)/.test(name)) delete process.env[name];
   Object.assign(process.env, {
     HOME: folder,
     SWARMKEEP_PASSPHRASE: PASSPHRASE,

@@ -37,7 +37,7 @@ interface Outcome {
 
 function start(line: string, cwd: string, path: readonly string[]): ChildProcess {
   // Without the variables that npm and the test runner set for this project.
-  const own = /^(npm_|INIT_CWD|NODE$|NODE_ENV$|NODE_OPTIONS$|HARDHAT_|HH_|SWARMKEEP_)/i;
+  const own = /^(npm_|INIT_CWD|NODE$|NODE_ENV$|NODE_OPTIONS$|HARDHAT_|HH_|SWARMKEEP_(?!BACKUP_))/i;
   const inherited = Object.entries(process.env).filter(([name]) => !own.test(name));
   const env = { ...Object.fromEntries(inherited), ...OWN_CONTEXTS, PATH: path.join(delimiter) };
   const child = spawn("/bin/sh", ["-c", `exec ${line}`], { cwd, env, stdio: ["ignore", "pipe", "pipe"] });

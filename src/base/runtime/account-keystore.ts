@@ -4,6 +4,7 @@ import { promisify } from "node:util";
 
 import { decryptKeystoreJson, encryptKeystoreJson, getAddress, isError, isKeystoreJson, scrypt } from "ethers";
 
+import * as v from "../encoding/schema.js";
 import { decodeText } from "../statements/text.js";
 import { readLimited, writeAtomically } from "./atomic-file.js";
 import { keystoreDamaged, keystoreWrongPassphrase } from "./keystore-errors.js";
@@ -42,6 +43,17 @@ export async function writeAccountKeystore(
 /** @throws SwarmkeepError `wrong-passphrase`, `keystore-damaged`, and file errors. */
 export async function readAccountKeystore(path: string, passphrase: string): Promise<AccountKeystoreContent> {
   return openAccountKeystore(path, await readLimited(path, 65_536), passphrase);
+}
+
+/** Returns the address that a keystore states, which needs no passphrase. @throws SwarmkeepError `keystore-damaged` */
+export async function readAccountAddress(path: string): Promise<string> {
+  const refuse = (problem: string) => keystoreDamaged(path, problem);
+  const { address } = v.readJson(
+    v.object({ address: v.text("an address", /^[0-9a-f]{40}$/) }),
+    await readLimited(path, 65_536),
+    refuse,
+  );
+  return getAddress(address);
 }
 
 /** Works like `readAccountKeystore`, for the content of the file. */

@@ -3,14 +3,13 @@
  * link is followed, a device or pipe is written to, and `-` is the standard output.
  */
 import { createHash } from "node:crypto";
-import { type Stats, chmodSync, createReadStream, fchmodSync, fstatSync, statSync } from "node:fs";
+import { type Stats, createReadStream, fstatSync, statSync } from "node:fs";
 import { open, readlink, realpath, stat } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, resolve as absolute } from "node:path";
 
 import { type FileContent, PRIVATE_FILE, readIfPresent, writeOutside } from "./atomic-file.js";
 import { fileError, systemCode } from "./errors.js";
 import { keyFileExists, keyMaterialIn } from "./key-material.js";
-import { isWindows } from "./windows-files.js";
 
 /** Folders whose entries stand for open descriptors: replacing the file behind one would detach it from its reader. */
 const DESCRIPTORS = /^\/(proc\/.+|dev)\/fd$/;
@@ -59,29 +58,6 @@ export async function writeCheckedOutput(path: string, pieces: () => AsyncIterab
 export async function writeKeyOutput(path: string, key: Uint8Array): Promise<void> {
   if ((await readReplaced(path))?.length) await expectSame(path, key, "other content that may be a key");
   await writeOutput(path, key);
-}
-
-/**
- * Takes the access of other users from a file that a shell has opened for `path`, as in `--out - > FILE`.
- * @returns false if they keep it, since the file is another user's or its file system has no modes
- */
-export async function makeRedirectionPrivate(path: string): Promise<boolean> {
-  const { kind } = await targetOf(path);
-  if (kind === "file" || isWindows()) return true;
-  const isOwn = kind === "standard-output";
-  const isExposed = (): boolean => {
-    const stats = isOwn ? fstatSync(1) : statSync(path);
-    return stats.isFile() && (stats.mode & 0o077) !== 0;
-  };
-  try {
-    if (!isExposed()) return true;
-    if (isOwn) fchmodSync(1, PRIVATE_FILE);
-    else chmodSync(path, PRIVATE_FILE);
-    return !isExposed();
-  } catch (error) {
-    if (systemCode(error) === undefined) throw error;
-    return false;
-  }
 }
 
 /** Returns the file that `writeOutput` would write, after all links; undefined for a stream. */

@@ -91,6 +91,9 @@ const GARBLED = "\ufffd";
 /** Files of a data folder with the salt and the check of its passphrase. */
 export const SEALS = ["seal.json", "kdf.json"];
 
+/** File of a spare root key's folder with its passphrase, encrypted with age. */
+export const AGE_PASSPHRASE_FILE = "passphrase.age";
+
 /** A passphrase as given by the user. */
 export interface GivenPassphrase {
   /**

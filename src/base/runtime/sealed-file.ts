@@ -5,8 +5,7 @@
  * HKDF and one AES-256-GCM pass. Every file has its own key, HKDF-SHA-256(sealing key, salt of the file, tag |
  * purpose), so the nonce may be constant. The purpose is authenticated, so one file cannot replace another.
  *
- * A key pair also derives from the sealing key. Its public key, the recipient, is stored with the salt, so that a
- * backup can encrypt to the passphrase without knowing it.
+ * A key pair also derives from the sealing key. Backups of format 2 have secrets that are encrypted to it.
  */
 import {
   type KeyObject,
@@ -14,7 +13,6 @@ import {
   createDecipheriv,
   createHash,
   createPrivateKey,
-  createPublicKey,
   hkdfSync,
   randomBytes,
   scrypt,
@@ -92,7 +90,6 @@ export async function openSealer(path: string, passphrase: string, cost: KdfCost
       ...cost,
       salt: bytesToHex(salt),
       check: parse(v.anyObject, path, check),
-      recipient: publicKeyOf(recipientKey(key)),
     };
     await writeAtomically(path, `${JSON.stringify(header)}\n`);
     return sealer;
@@ -101,15 +98,7 @@ export async function openSealer(path: string, passphrase: string, cost: KdfCost
   return sealerOf(await checkedKey(path, header, passphrase), () => expectSalt(path, header.salt));
 }
 
-/**
- * Returns the Ed25519 public key that belongs to the passphrase; undefined for a salt that was stored without it.
- * @throws SwarmkeepError `sealed-file-damaged`, and file errors
- */
-export async function recipientOf(path: string): Promise<Uint8Array | undefined> {
-  return parse(RECIPIENT, path, await readLimited(path, MAXIMUM_HEADER_BYTES)).recipient;
-}
-
-/** Returns the private key of `recipientOf`. @throws SwarmkeepError as `openSealer` */
+/** Returns the Ed25519 private key that belongs to the passphrase. @throws SwarmkeepError as `openSealer` */
 export async function openRecipient(path: string, passphrase: string): Promise<KeyObject> {
   const key = await checkedKey(path, parseHeader(path, await readLimited(path, MAXIMUM_HEADER_BYTES)), passphrase);
   try {
@@ -117,18 +106,6 @@ export async function openRecipient(path: string, passphrase: string): Promise<K
   } finally {
     key.fill(0);
   }
-}
-
-/**
- * Adds the recipient to a salt that lacks it. The caller must hold the folder's lock, or this could undo a part of a
- * passphrase change.
- * @throws SwarmkeepError as `openSealer`
- */
-export async function addRecipient(path: string, passphrase: string): Promise<void> {
-  if ((await recipientOf(path)) !== undefined) return;
-  const recipient = publicKeyOf(await openRecipient(path, passphrase));
-  const header = parse(v.anyObject, path, await readLimited(path, MAXIMUM_HEADER_BYTES));
-  await writeAtomically(path, `${JSON.stringify({ ...header, recipient })}\n`);
 }
 
 /**
@@ -152,10 +129,6 @@ function recipientKey(sealingKey: Uint8Array): KeyObject {
   } finally {
     for (const secret of [seed, key]) secret.fill(0);
   }
-}
-
-function publicKeyOf(key: KeyObject): string {
-  return bytesToHex(createPublicKey(key).export({ format: "der", type: "spki" }).subarray(-KEY_LENGTH));
 }
 
 /**
@@ -318,7 +291,6 @@ const HEADER = v.object({
   salt: v.bytes(SALT_LENGTH),
   check: v.optional(v.unknown()),
 });
-const RECIPIENT = v.object({ recipient: v.optional(v.bytes(KEY_LENGTH)) });
 
 function parse<T>(schema: v.Schema<T>, path: string, content: Uint8Array): T {
   return v.readJson(

@@ -143,7 +143,7 @@ function withReachableFiles(given: string, role: ServiceRole, redirected: string
     )
     .replace(new RegExp(`--out (?![-/])${WORD}${UNQUOTED}`, "u"), (_, file: string) => {
       // Folders cannot be redirected, and a secret would get the mode of root's umask.
-      if (!/^(backup|mesh (?!issuer|root spare))/.test(command)) return `--out ${home}${file}`;
+      if (!/^(backup|mesh (?!issuer))/.test(command)) return `--out ${home}${file}`;
       redirections.push(`> ${file}`);
       return "--out -";
     });

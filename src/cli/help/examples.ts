@@ -59,7 +59,7 @@ export const EXAMPLES: readonly string[] = [
   "mesh succeed --statement successor.json",
   "mesh root status --out roots.pem",
   "mesh root renew --lifetime 3650d",
-  "mesh root spare --out /media/safe/spare-root",
+  "mesh root spare",
   "mesh root adopt",
   "mesh root replace --overlap 90d",
   "mesh root replace --stolen --domain example.com",
@@ -253,8 +253,8 @@ export const EXAMPLES: readonly string[] = [
 
   "doctor --data validator --mesh mesh.json",
   "backup --data validator --out validator.backup",
-  "restore validator.backup --data validator",
-  "restore --check validator.backup",
+  "restore validator.backup --identity-file backup.key --data validator",
+  "restore --check validator.backup --identity-file backup.key",
   "passphrase change --data validator --passphrase-file old.pass --new-passphrase-file new.pass",
 
   "context set plant --data /srv/plant/registrar --mesh mesh.json --passphrase-file ~/.plant.pass",

@@ -8,7 +8,6 @@ import { keepUp } from "../../custody/client/keeping-up.js";
 import { anchorLogs } from "../../custody/client/anchoring.js";
 import { presentKeys } from "../../custody/client/deleted-keys.js";
 import { failedCustodians } from "../../custody/client/failed-custodians.js";
-import { prepareBackups } from "../../custody/client/key-folder.js";
 import { attestationWarnings } from "../../custody/client/key-standing.js";
 import { pendingRequests } from "../../custody/client/pending-requests.js";
 import { offeredKeys } from "../../custody/ssh/offered-keys.js";
@@ -62,9 +61,6 @@ export function registerAgent(group: Command): void {
         const { folder } = access;
         const log = createLogger({ name: "keys-agent" });
         const custodians = await parseSources(options);
-        await prepareBackups(folder, await context.passphrase(folder.path)).catch((error: unknown) =>
-          log.warn({ error }, "backups need the passphrase to encrypt the tokens"),
-        );
         const learn = (): Promise<void> =>
           learnKeys(access, { custodians }).catch((error: unknown) =>
             log.warn({ error }, "custodians could not be asked for keys that this folder lacks"),

@@ -10,7 +10,7 @@ import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { hasPassphrase, readPassphrase } from "../../base/runtime/passphrase.js";
 import { visibleText } from "../../base/statements/text.js";
 import { shownRole } from "../../terminal/founder-role.js";
-import { rolesWithin } from "../folders/nested.js";
+import { isSpareWithin, rolesWithin } from "../folders/nested.js";
 import { isStrayOfNode } from "../folders/node-entries.js";
 import { type RoleOption, chosenFolder, onlyFolder, withRoleOption } from "../folders/chosen-folder.js";
 import { isTransient, isWholeMesh } from "../folders/roles.js";
@@ -98,6 +98,7 @@ async function examine(
   for (const [inner, folder] of folders) {
     add(inner, await attempt("permissions", () => checkPermissions(folder)));
     add(inner, await attempt("files", () => checkFiles(folder)));
+    if (isSpareWithin(root, inner)) continue;
     add(inner, await attempt("passphrase", () => checkPassphrase(folder, passphrase)));
     if (inner === "") add(inner, await attempt("disk", () => checkDisk(folder)));
     // Do not report nested folders as not running, since `up` manages their processes.
@@ -107,12 +108,17 @@ async function examine(
   const file =
     meshFile ?? ["mesh.json", "operator/mesh.json"].map((name) => join(root, name)).find((one) => existsSync(one));
   const ofLedger = async (): Promise<readonly Finding[]> => {
+    if (file === undefined && role === "operator") {
+      const { checkFirstSpare } = await loaded("doctor", () => import("./root-checks.js"));
+      return [ok("node", "the mesh is not deployed yet"), ...(await checkFirstSpare(root))];
+    }
     if (file === undefined || role === "device") return withoutMesh(role);
     const { checkLedger } = await loaded("doctor", () => import("./ledger-checks.js"));
     const { localNames } = await import("../mesh/operator-names.js");
     // The check of the files reports a damaged genesis.
     const names = await localNames(context).catch(() => []);
-    const { ofMesh, byFolder } = await checkLedger(await readMeshFile(file), [...folders.values()], names, passphrase);
+    const inUse = [...folders].flatMap(([inner, folder]) => (isSpareWithin(root, inner) ? [] : folder));
+    const { ofMesh, byFolder } = await checkLedger(await readMeshFile(file), inUse, names, passphrase);
     for (const [inner, folder] of folders) add(inner, byFolder.get(folder) ?? []);
     return ofMesh;
   };
@@ -138,7 +144,6 @@ function passphraseOf(
 }
 
 function withoutMesh(role: string): Finding[] {
-  if (role === "operator") return [ok("node", "the mesh is not deployed yet")];
   if (!["validator", "holder", "explorer"].includes(role)) return [];
   return [warning("node", "node, history, clock and balance were not checked", "Give the mesh file with --mesh.")];
 }

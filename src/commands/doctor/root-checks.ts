@@ -1,16 +1,23 @@
 /** Checks for signs that the root key is lost, or that somebody else uses it. */
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
+import { RECIPIENT_FILE } from "../../base/runtime/backup-recipient.js";
 import { when } from "../../base/statements/time.js";
 import { hasSameKey } from "../../ca/core/roots/root-steps.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { describeNames, namesOf } from "../../operator/mesh/certified-names.js";
-import { defaultSpareFolder } from "../../operator/mesh/operator-folder.js";
 import { IF_FOREIGN, authorshipOf, generationOf } from "../../operator/mesh/own-certificates.js";
-import { namedSpareFile, reachesRootKey, readRootCertificate } from "../../operator/mesh/root-ca.js";
+import {
+  hasRoot,
+  namedSpareFile,
+  reachesRootKey,
+  readRootCertificate,
+  requestFolder,
+} from "../../operator/mesh/root-ca.js";
 import { IF_STOLEN, readLeftOut, readRoots } from "../../operator/mesh/root-state.js";
+import { hasUnnamedSpare } from "../../operator/roots/spare-folder.js";
 import { type Finding, ok, warning } from "./finding.js";
 
 export async function checkLeftOut(ledger: MeshLedger): Promise<Finding[]> {
@@ -48,11 +55,24 @@ export async function checkRootKey(ledger: MeshLedger, folder: string): Promise<
     return [warning("root-key", "this folder has neither the root key nor a link to it", remedy)];
   }
   if (existsSync(namedSpareFile(folder, root.encoded))) {
-    const spare = defaultSpareFolder(folder);
+    // Earlier versions of `mesh create` put it there, under the founder's passphrase.
+    const spare = resolve(folder, "..", "spare-root");
     if (!existsSync(join(spare, "root.pem"))) return [ok("root-key", "the root key has named a spare key")];
     const remedy = "Move that folder to an offline medium, so that one fault or theft cannot take both keys.";
     return [warning("root-key", `the spare key is still on this machine, in ${spare}`, remedy)];
   }
+  return [missingSpare(folder)];
+}
+
+/** Checks that a founder whose mesh is not deployed yet has a spare key, unless its root is external. */
+export async function checkFirstSpare(folder: string): Promise<Finding[]> {
+  // `mesh create` makes both keys only when its guests have arrived.
+  if (!(await hasRoot(folder)) || existsSync(requestFolder(folder))) return [];
+  return [hasUnnamedSpare(folder) ? ok("root-key", "a spare key waits for the founding") : missingSpare(folder)];
+}
+
+function missingSpare(folder: string): Finding {
   const message = "this folder has no record of a spare key, without which a lost root key cannot be replaced";
-  return [warning("root-key", message, "Create one: `swarmkeep mesh root spare --out FOLDER`.")];
+  const option = existsSync(join(folder, RECIPIENT_FILE)) ? "" : " --recipient age1...";
+  return warning("root-key", message, `Create one, and then a backup: \`swarmkeep mesh root spare${option}\`.`);
 }

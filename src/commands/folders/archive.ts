@@ -1,9 +1,11 @@
 /**
- * The file of a backup: a tar archive, compressed with gzip, whose first entry is `swarmkeep-backup.json`. The data
- * folder follows as `data/`. Only files and folders occur.
+ * The file of a backup: a tar archive, compressed with gzip and encrypted with age. Its first entry is
+ * `swarmkeep-backup.json`, then comes `passphrase` if the folder needs one, and the data folder follows as `data/`. Only
+ * files and folders occur. An archive that is not encrypted is read too: one of an earlier version, or the output of
+ * `age --decrypt`.
  */
 import { createHash } from "node:crypto";
-import { createReadStream, mkdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { chmod, open, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable, pipeline } from "node:stream";
@@ -13,15 +15,19 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { type ParsedTarEntry, createTarDecoder, createTarPacker } from "modern-tar";
 
 import * as v from "../../base/encoding/schema.js";
+import { type AgeKeySource, ageDecrypted, ageFormOf } from "../../base/runtime/age.js";
 import { PRIVATE_FILE, PRIVATE_FOLDER, PUBLIC_FILE, PUBLIC_FOLDER } from "../../base/runtime/atomic-file.js";
-import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
+import { SwarmkeepError, hasCode, systemCode } from "../../base/runtime/errors.js";
 import { isTransient } from "./roles.js";
 import { MAXIMUM_DEPTH, walk } from "./walk.js";
 
 const MANIFEST = "swarmkeep-backup.json";
 const TOP = "data";
-/** Format 2 has encrypted secrets, which a reader of format 1 would not open. Other archives keep format 1. */
-const FORMAT = 2;
+const PASSPHRASE = "passphrase";
+/** Format 2 has single encrypted secrets (earlier-secrets.ts), and format 3 the passphrase. */
+const FORMAT = 3;
+/** Enough to tell the kind of an encrypted file. */
+const START_BYTES = 64;
 const MAXIMUM_MANIFEST_BYTES = 1 << 20;
 const MAXIMUM_ENTRIES = 20_000_000;
 /** Bytes of an entry's headers and padding, with a long name; and of the archive's start and end. */
@@ -44,7 +50,7 @@ export type Manifest = {
 export function packed(
   folder: string,
   facts: Omit<Manifest, "entries" | "bytes">,
-  hasSealedSecrets: boolean,
+  { read, passphrase }: { read(path: string): AsyncIterable<Uint8Array>; readonly passphrase: string | undefined },
 ): { manifest: Manifest; content: AsyncIterable<Uint8Array> } {
   const entries = [...walk(folder, () => true)].map(({ path, stats }) => {
     const isFile = stats?.isFile() === true;
@@ -59,11 +65,13 @@ export function packed(
     await writer.close();
   }
   async function addAll(): Promise<void> {
-    const text = Buffer.from(`${JSON.stringify({ format: hasSealedSecrets ? FORMAT : 1, ...manifest })}\n`);
+    const text = Buffer.from(`${JSON.stringify({ format: FORMAT, ...manifest })}\n`);
     await add(MANIFEST, PRIVATE_FILE, text.length, [text]);
+    const secret = passphrase === undefined ? undefined : Buffer.from(`${passphrase}\n`);
+    if (secret !== undefined) await add(PASSPHRASE, PRIVATE_FILE, secret.length, [secret]);
     await add(`${TOP}/`, PRIVATE_FOLDER, 0);
     for (const { path, isFile, size, mode } of entries) {
-      if (isFile) await add(`${TOP}/${path}`, mode, size, createReadStream(join(folder, path)));
+      if (isFile) await add(`${TOP}/${path}`, mode, size, read(join(folder, path)));
       else await add(`${TOP}/${path}/`, mode, 0);
     }
     controller.finalize();
@@ -97,6 +105,8 @@ export interface ArchiveSource {
   readonly name: string;
   /** The digest that the backup printed. */
   readonly sha256?: Uint8Array | undefined;
+  /** Called only for an encrypted archive. */
+  readonly key: AgeKeySource;
 }
 
 export interface ArchiveEntry {
@@ -108,26 +118,32 @@ export interface ArchiveEntry {
   readonly body: ReadableStream<Uint8Array> | undefined;
 }
 
-/** A manifest, and the digest of its archive in hexadecimal. */
-type Digested = { readonly manifest: Manifest; readonly sha256: string };
+/** A manifest, the digest of its archive in hexadecimal, and the passphrase in it. */
+type Digested = { readonly manifest: Manifest; readonly sha256: string; readonly passphrase: string | undefined };
 
 /**
  * Passes the entries of an archive on. They are known to be intact only when this resolves.
- * @throws SwarmkeepError `bad-backup`, `backup-newer`; the SwarmkeepErrors and system errors of `reader`
+ * @throws SwarmkeepError `bad-backup`, `backup-newer`, `wrong-age-key`; the SwarmkeepErrors and system errors of `reader`
  */
 export async function readArchive(
   archive: AsyncIterable<Uint8Array>,
-  { name, sha256: wanted }: ArchiveSource,
-  reader: { begin(manifest: Manifest): Promise<void> | void; take(entry: ArchiveEntry): Promise<void> },
+  { name, sha256: wanted, key }: ArchiveSource,
+  reader: {
+    begin(manifest: Manifest): Promise<void> | void;
+    takePassphrase?(passphrase: string): void;
+    take(entry: ArchiveEntry): Promise<void>;
+  },
 ): Promise<Digested> {
   let manifest: Manifest | undefined;
+  let passphrase: string | undefined;
   const taken = { entries: 0, bytes: 0 };
   const folders = new Set([""]);
   const hash = createHash("sha256");
   /** Guards against decompression bombs by limiting all inflated bytes, including headers and trailing data. */
   async function* inflated(): AsyncGenerator<Uint8Array> {
     let length = 0;
-    for await (const piece of pipeline(Readable.from(hashed(archive, hash)), createGunzip(), () => undefined)) {
+    const compressed = decrypted(hashed(archive, hash), key, name);
+    for await (const piece of pipeline(Readable.from(compressed), createGunzip(), () => undefined)) {
       length += (piece as Buffer).length;
       const declared = manifest === undefined ? 0 : manifest.bytes + ENTRY_OVERHEAD * manifest.entries;
       // The decoder reads some megabytes ahead.
@@ -144,6 +160,14 @@ export async function readArchive(
         await reader.begin(manifest);
         continue;
       }
+      const isFirst = taken.entries === 0 && passphrase === undefined;
+      if (isFirst && header.name === PASSPHRASE && header.type === "file" && header.size <= MAXIMUM_MANIFEST_BYTES) {
+        passphrase = Buffer.from(await new Response(body).arrayBuffer())
+          .toString()
+          .replace(/\n$/, "");
+        reader.takePassphrase?.(passphrase);
+        continue;
+      }
       const path = pathOf(header, folders, name);
       if (path !== "") taken.entries++;
       taken.bytes += header.size;
@@ -157,6 +181,7 @@ export async function readArchive(
       if (!isFile) folders.add(path);
     }
   } catch (error) {
+    if (hasCode(error, "age-file")) throw badBackup(name, "it is damaged or incomplete", error);
     if (error instanceof SwarmkeepError) throw error;
     if (systemCode(error) === "EEXIST") throw badBackup(name, "it has a path twice", error);
     if (/^E[A-Z]+$/.test(systemCode(error) ?? "")) throw error;
@@ -165,7 +190,31 @@ export async function readArchive(
   if (manifest?.entries !== taken.entries || manifest.bytes !== taken.bytes) throw badBackup(name, "files are missing");
   const sha256 = hash.digest("hex");
   if (wanted !== undefined && sha256 !== bytesToHex(wanted)) throw badBackup(name, `its SHA-256 is ${sha256}`);
-  return { manifest, sha256 };
+  return { manifest, sha256, passphrase };
+}
+
+/** Decrypts an archive, unless its start shows that it is not encrypted. */
+async function* decrypted(
+  archive: AsyncGenerator<Uint8Array>,
+  key: AgeKeySource,
+  name: string,
+): AsyncGenerator<Uint8Array> {
+  let start = Buffer.alloc(0);
+  while (start.length < START_BYTES) {
+    const { done, value } = await archive.next();
+    if (done === true) break;
+    start = Buffer.concat([start, value]);
+  }
+  async function* whole(): AsyncGenerator<Uint8Array> {
+    yield start;
+    yield* archive;
+  }
+  try {
+    yield* ageFormOf(start) === "binary" ? ageDecrypted({ start, pieces: whole() }, key, name) : whole();
+  } finally {
+    // Closes the file. A read of a pipe may be pending, so this does not wait.
+    archive.return(undefined).catch(() => undefined);
+  }
 }
 
 export async function* hashed(

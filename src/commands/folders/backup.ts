@@ -1,23 +1,30 @@
-/** Backup of a data folder of any role, also while its process runs. It needs no passphrase. */
+/** Backup of a data folder of any role, also while its process runs. */
 import { createHash } from "node:crypto";
-import { realpathSync } from "node:fs";
+import { copyFileSync, realpathSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join, resolve, sep } from "node:path";
+import { basename, dirname, join, resolve, sep } from "node:path";
+import { buffer } from "node:stream/consumers";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 
+import { type AgeLock, ageEncrypted, recipientsOfKeysIn } from "../../base/runtime/age.js";
 import { writeAtomically } from "../../base/runtime/atomic-file.js";
+import { RECIPIENT_FILE } from "../../base/runtime/backup-recipient.js";
 import { roleOfFolder, setAside } from "../../base/runtime/data-folder.js";
-import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
-import { BACKUP, keyMaterialIn } from "../../base/runtime/key-material.js";
+import { SwarmkeepError, fileError, hasCode } from "../../base/runtime/errors.js";
+import { failpoint } from "../../base/runtime/failpoint.js";
+import { BACKUP, BACKUP_STANZA, keyMaterialIn } from "../../base/runtime/key-material.js";
 import { lockHolder } from "../../base/runtime/lock.js";
 import { outputFile, writeOutput } from "../../base/runtime/output.js";
+import { sealOf } from "../../base/runtime/passphrase.js";
 import { expectResealed } from "../../base/runtime/resealed.js";
+import { openSalt } from "../../base/runtime/sealed-file.js";
+import { decodeText } from "../../base/statements/text.js";
 import { type LeftOut, type Manifest, hashed, packed } from "./archive.js";
+import { HiddenCopy } from "./hidden-copy.js";
 import { rolesWithin } from "./nested.js";
 import { isInNodeFolder, isStrayOfNode, readNodeEntry } from "./node-entries.js";
-import { PlainSecrets, type SealingOptions, type SecretFiles } from "./plain-secrets.js";
 import { isTransient, isWholeMesh, omissionOf, ownerOf } from "./roles.js";
 import { takeSnapshot } from "./snapshot.js";
 import type { Found } from "./walk.js";
@@ -25,34 +32,51 @@ import type { Found } from "./walk.js";
 const NOT_OF_NODE = "a link or an unknown file in the ledger node's folder";
 /** Limit for the omitted entries that a manifest names. A longer list could make it too large for `restore`. */
 const MAXIMUM_LISTED = 100;
+/** A file of `age-keygen` is smaller, also with several post-quantum keys. */
+const MAXIMUM_KEY_FILE_BYTES = 16_384;
+/** A validator's record of its instances, which has no secret, and which the backup changes in its copy. */
+const PRESENCE = "presence.cbor";
 
-export type Backup = Manifest &
-  SecretFiles & {
-    /** The archive's SHA-256, in hexadecimal. */
-    readonly sha256: string;
-    /** Files that kept changing during the backup. Each copy is intact, but they were taken at different times. */
-    readonly changing: readonly string[];
-    /** The path to which an earlier backup with the same name was moved. */
-    readonly previous: string | undefined;
-  };
+export interface BackupOptions {
+  readonly lock: AgeLock;
+  /** That of the folder, if it is sealed. A whole mesh has its own in a file. */
+  readonly passphrase: string | undefined;
+  readonly withShares?: boolean | undefined;
+}
+
+export type Backup = Manifest & {
+  /** The archive's SHA-256, in hexadecimal. */
+  readonly sha256: string;
+  /** Files that kept changing during the backup. Each copy is intact, but they were taken at different times. */
+  readonly changing: readonly string[];
+  /** The path to which an earlier backup with the same name was moved. */
+  readonly previous: string | undefined;
+};
 
 /**
  * @param out the archive's path, or `-`
- * @throws SwarmkeepError `no-data-folder`, `backup-inside`, `backup-unsealed`, `folder-busy`,
+ * @throws SwarmkeepError `no-data-folder`, `backup-inside`, `backup-key-inside`, `folder-busy`, `wrong-passphrase`,
  *   `passphrase-change-unfinished`, and those of files
  */
 export async function backUp(
   folder: string,
   out: string,
-  withShares: boolean,
-  sealing: SealingOptions = {},
+  { lock, passphrase, withShares = false }: BackupOptions,
 ): Promise<Backup> {
   const role = await roleOfFolder(folder);
   const root = realpathSync(folder);
   const roles = await rolesWithin(root);
   for (const path of roles.keys()) expectResealed(join(root, path));
   const leftOut = new Map<string, string>();
-  const secrets = new PlainSecrets(root);
+  const hidden = new HiddenCopy();
+  /** The texts of the files that have a private key of age, by their paths. */
+  const keyFiles = new Map<string, string>();
+  const copyFile = (from: string, to: string, path: string): void => {
+    if (path === PRESENCE) return copyFileSync(from, to);
+    const start = hidden.copy(from, to);
+    const text = start.length <= MAXIMUM_KEY_FILE_BYTES ? decodeText(start) : "";
+    if (text.includes("AGE-SECRET-KEY-")) keyFiles.set(path, text);
+  };
   const nodeFiles = new Set<string>();
   const isWanted = (found: Found): boolean => {
     if (isTransient(found.name)) return false;
@@ -61,7 +85,7 @@ export async function backUp(
       (isStrayOfNode(roles, found.path) ? NOT_OF_NODE : undefined);
     if (reason !== undefined) leftOut.set(found.path, reason);
     else if (isInNodeFolder(roles, found.path)) nodeFiles.add(found.path);
-    else return !secrets.takes(found);
+    else return true;
     return false;
   };
   const copy = await scratchFor(out, root);
@@ -71,26 +95,59 @@ export async function backUp(
     const wasInUse = (await lockHolder(root)) !== undefined;
     const changing = await takeSnapshot(root, copy, {
       isWanted,
+      copyFile,
       areIndependent: role === "validator" || role === "holder",
     });
     for (const path of nodeFiles) {
       const content = await readNodeEntry(join(root, path));
       if (content === undefined) leftOut.set(path, NOT_OF_NODE);
-      else if (!secrets.takesContent(path, content)) await writeAtomically(join(copy, path), content);
+      else hidden.write(join(copy, path), content);
     }
     for (const path of roles.keys()) expectResealed(join(copy, path));
     if (role === "validator" && (wasInUse || (await lockHolder(root)) !== undefined)) {
       const { LeaseStore } = await import("../../committee/node/signing/lease-store.js");
-      await (await LeaseStore.open(join(copy, "presence.cbor"))).markAsOld();
+      await (await LeaseStore.open(join(copy, PRESENCE))).markAsOld();
     }
-    const files = await secrets.addTo(copy, isWholeMesh(role), sealing);
+    failpoint("backup.copied");
+    const recipients = "recipients" in lock ? lock.recipients : [];
+    await expectKeysOutside(root, keyFiles, recipients);
+    if (passphrase !== undefined) await expectOpens(root, copy, hidden, passphrase);
+    if (recipients[0] !== undefined) hidden.write(join(copy, RECIPIENT_FILE), `${recipients[0]}\n`);
     const facts = { role, createdAt, leftOut: listOf(leftOut) };
-    const { manifest, content } = packed(copy, facts, files.sealed.length > 0);
+    const { manifest, content } = packed(copy, facts, { read: (path) => hidden.read(path), passphrase });
     const hash = createHash("sha256");
-    const previous = await writeArchive(out, hashed(content, hash));
-    return { ...manifest, ...files, sha256: bytesToHex(hash.digest()), changing, previous };
+    const previous = await writeArchive(out, hashed(ageEncrypted(content, lock, BACKUP_STANZA), hash));
+    return { ...manifest, sha256: bytesToHex(hash.digest()), changing, previous };
   } finally {
     await rm(copy, { recursive: true, force: true });
+  }
+}
+
+/** Refuses a backup whose key would be lost together with the folder. */
+async function expectKeysOutside(
+  root: string,
+  keyFiles: ReadonlyMap<string, string>,
+  recipients: readonly string[],
+): Promise<void> {
+  for (const [path, text] of keyFiles) {
+    if (!(await recipientsOfKeysIn(text)).some((one) => recipients.includes(one))) continue;
+    throw new SwarmkeepError(`the key that opens this backup is in the folder that it copies: ${join(root, path)}`, {
+      kind: "usage",
+      code: "backup-key-inside",
+      advice: "Move that file to another machine or an offline medium, and run the command again.",
+    });
+  }
+}
+
+/** Checks the passphrase against the copy's salt, since a backup with another one would restore nothing usable. */
+async function expectOpens(root: string, copy: string, hidden: HiddenCopy, passphrase: string): Promise<void> {
+  const seal = sealOf(copy);
+  if (seal === undefined) return;
+  try {
+    (await openSalt(join(root, basename(seal)), await buffer(hidden.read(seal)), passphrase)).sealer.wipe();
+  } catch (error) {
+    // A damaged salt is no reason to lose the rest.
+    if (!hasCode(error, "sealed-file-damaged")) throw error;
   }
 }
 

@@ -2,16 +2,17 @@
 import { posix } from "node:path";
 
 import * as v from "../../base/encoding/schema.js";
+import { type AgeKeySource, ageDecrypt } from "../../base/runtime/age.js";
 import { roleIn } from "../../base/runtime/data-folder.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { PASSPHRASE_VARIABLE, SEALS, readPassphrase } from "../../base/runtime/passphrase.js";
+import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
+import { AGE_PASSPHRASE_FILE, PASSPHRASE_VARIABLE, SEALS, readPassphrase } from "../../base/runtime/passphrase.js";
 import { parseJsonObject } from "../../base/statements/json.js";
 import { decodeText } from "../../base/statements/text.js";
 import { type ArchiveEntry, type ArchiveSource, type Manifest, badBackup, readArchive } from "./archive.js";
 import { KeyCheck, type KeyFile, OWN_KEYSTORES, damagedBackup, tooLarge } from "./check-keys.js";
 import { StoreCheck, isStoreFile } from "./check-stores.js";
+import { HEADER, SUFFIX, openSecret } from "./earlier-secrets.js";
 import { keyFileKind, tellingBytes } from "./key-files.js";
-import { HEADER, SUFFIX, openSecret } from "./plain-secrets.js";
 import { isWholeMesh, missingFiles } from "./roles.js";
 
 const MEGABYTE = 1 << 20;
@@ -24,7 +25,7 @@ const REMEMBERED_MESH = "remembered-mesh.bin";
 const MESH_FILES: readonly string[] = ["mesh.json", "provisioning.json", "operator/mesh.json"];
 const MESH_ID = /^(?:0x)?([0-9a-f]{64})$/;
 /** Errors of a file in the archive, whose own advice is to restore it from a backup. */
-const DAMAGE = /^(sealed-file|keystore|journal|folder)-damaged$/;
+const DAMAGE = /^((sealed-file|keystore|journal|folder)-damaged|age-file)$/;
 
 export type CheckedBackup = Manifest & {
   readonly sha256: string;
@@ -32,7 +33,7 @@ export type CheckedBackup = Manifest & {
   readonly meshId: string | undefined;
   /** Number of secrets that were decrypted. */
   readonly keys: number;
-  /** Whether the backup contains its own passphrase, as that of `up` does by default. */
+  /** Whether the backup contains its own passphrase, which only those of earlier versions lack. */
   readonly hasPassphrase: boolean;
   /** Number of journals and databases that were read. */
   readonly stores: number;
@@ -43,7 +44,7 @@ export type CheckedBackup = Manifest & {
 };
 
 /**
- * @param passphrase called only if the backup needs one
+ * @param passphrase called only if the backup needs one, and does not contain it
  * @throws SwarmkeepError `bad-backup`, `backup-newer`, `backup-damaged`, `backup-too-large`, `wrong-passphrase`
  */
 export async function checkBackup(
@@ -51,12 +52,13 @@ export async function checkBackup(
   source: ArchiveSource,
   passphrase: () => Promise<string>,
 ): Promise<CheckedBackup> {
-  const content = new ContentCheck(source.name, passphrase);
+  const content = new ContentCheck(source, passphrase);
   // A changed byte shows first in some file, but the archive's checksum at the end names the real cause.
   let failure: SwarmkeepError | undefined;
   try {
     const { manifest, sha256 } = await readArchive(archive, source, {
       begin: ({ role }) => void (content.role = role),
+      takePassphrase: (own) => void (content.ownPassphrase = own),
       async take(entry) {
         const bytes = await contentOf(entry);
         if (failure !== undefined) return;
@@ -95,6 +97,8 @@ interface OpenFolder {
   /** Its keys, and those from below that have not met their salt. */
   readonly keys: KeyFile[];
   role?: string;
+  /** The encrypted passphrase of a spare root key's folder. */
+  agePassphrase?: Buffer;
 }
 
 const folderAt = (path: string): OpenFolder => ({ path, names: new Map(), stores: new StoreCheck(), keys: [] });
@@ -102,25 +106,28 @@ const folderAt = (path: string): OpenFolder => ({ path, names: new Map(), stores
 class ContentCheck {
   /** The role that the manifest states. */
   role = "";
+  /** The passphrase in the archive. */
+  ownPassphrase: string | undefined;
   readonly keys: KeyCheck;
   readonly #name: string;
+  readonly #key: AgeKeySource;
   readonly #top = folderAt("");
   /** The open folders below the top one, outermost first. */
   readonly #inner: OpenFolder[] = [];
   /** Folders of a whole mesh, which wait for the passphrase in the archive. */
   readonly #deferred: OpenFolder[] = [];
-  /** The secrets that the backup itself has encrypted, and their salt. */
+  /** The secrets that a backup of format 2 has encrypted, and their salt. */
   readonly #encrypted = new Map<string, Buffer>();
   readonly #unread: string[] = [];
-  #ownPassphrase: string | undefined;
   #meshId: string | undefined;
   #stores = 0;
   #waitingBytes = 0;
 
-  constructor(name: string, passphrase: () => Promise<string>) {
+  constructor({ name, key }: ArchiveSource, passphrase: () => Promise<string>) {
     this.#name = name;
+    this.#key = key;
     let given: Promise<string> | undefined;
-    this.keys = new KeyCheck(async () => this.#ownPassphrase ?? (given ??= passphrase()));
+    this.keys = new KeyCheck(async () => this.ownPassphrase ?? (given ??= passphrase()));
   }
 
   async take({ path, body }: ArchiveEntry, content: Buffer | undefined): Promise<void> {
@@ -149,7 +156,7 @@ class ContentCheck {
     return {
       meshId: this.#meshId,
       keys: this.keys.opened,
-      hasPassphrase: this.#ownPassphrase !== undefined,
+      hasPassphrase: this.ownPassphrase !== undefined,
       stores: this.#stores,
       unopened: this.keys.unopened,
       unread: this.#unread,
@@ -165,8 +172,9 @@ class ContentCheck {
     const kind = byName ?? keyFileKind(name, content.subarray(0, tellingBytes(name, content.length)));
     if (kind !== undefined) return void folder.keys.push({ path, kind, content: this.#waiting(content) });
     if (name === "folder.json") folder.role = roleIn(folder.path, content);
+    else if (name === AGE_PASSPHRASE_FILE) folder.agePassphrase = this.#waiting(content);
     else if (path === "passphrase" && isWholeMesh(this.role))
-      this.#ownPassphrase = await readPassphrase({ environment: { [PASSPHRASE_VARIABLE]: decodeText(content) } });
+      this.ownPassphrase = await readPassphrase({ environment: { [PASSPHRASE_VARIABLE]: decodeText(content) } });
     else if (path === REMEMBERED_MESH) {
       const remembered = await import("../../committee/node/chain/remembered-mesh.js");
       this.#noteMesh(remembered.rememberedMeshId(content));
@@ -190,10 +198,26 @@ class ContentCheck {
   async #leave(): Promise<void> {
     const folder = this.#inner.pop() as OpenFolder;
     await this.#close(folder);
+    if (folder.agePassphrase !== undefined) return this.#openSpare(folder, folder.agePassphrase);
     if (isWholeMesh(this.role) && SEALS.some((name) => folder.names.has(name))) return void this.#deferred.push(folder);
     const others = await this.keys.open(folder.path, folder.keys);
     for (const file of others) (this.#inner.at(-1) ?? this.#top).keys.push(file);
     if (others.length === 0) for (const { content } of folder.keys) this.#waitingBytes -= content.length;
+  }
+
+  /** Opens a spare root key with the key of the backup. One that was encrypted to another key counts as not opened. */
+  async #openSpare({ path, keys }: OpenFolder, encrypted: Buffer): Promise<void> {
+    const name = posix.join(path, AGE_PASSPHRASE_FILE);
+    const passphrase = await ageDecrypt(encrypted, this.#key, name).catch((error: unknown) => {
+      if (hasCode(error, "wrong-age-key") || hasCode(error, "identity-missing")) return undefined;
+      throw error;
+    });
+    if (passphrase === undefined) return void this.keys.unopened.push(path);
+    const spare = new KeyCheck(async () => decodeText(passphrase).trim());
+    const unsalted = await spare.open(path, keys).finally(() => spare.wipe());
+    if (unsalted.length + spare.unopened.length > 0)
+      throw damagedBackup(`${name} does not open the spare key beside it`);
+    this.keys.opened += spare.opened;
   }
 
   async #close({ path, role = "", names, stores }: OpenFolder): Promise<void> {

@@ -17,7 +17,7 @@ import { RESEALED, commitResealed, eraseDraft } from "../../base/runtime/reseale
 import { type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { loaded } from "../../terminal/command.js";
 import { type KeyFileKind, isBlsKeystore, keyFileKind, tellingBytes } from "./key-files.js";
-import { rolesWithin } from "./nested.js";
+import { isSpareWithin, rolesWithin } from "./nested.js";
 import { isInNodeFolder } from "./node-entries.js";
 import { isTransient, isWholeMesh } from "./roles.js";
 import { type Found, walk } from "./walk.js";
@@ -71,7 +71,7 @@ async function changeAll(
   for (const path of roles.keys()) {
     const folder = join(root, path);
     const header = sealOf(folder);
-    if (header === undefined) continue;
+    if (header === undefined || isSpareWithin(root, path)) continue;
     const present = await old(folder);
     const sealer = await sealerOrRefusal(header, present);
     if (sealer instanceof SwarmkeepError) {

@@ -9,12 +9,13 @@ import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
 import { syncAll } from "../../base/runtime/file-group.js";
 import { lockHolder, takeLock } from "../../base/runtime/lock.js";
-import { readPassphrase } from "../../base/runtime/passphrase.js";
+import { isSealed, readPassphrase } from "../../base/runtime/passphrase.js";
 import { isWindows } from "../../base/runtime/windows-files.js";
 import { dateApprovedMasters } from "../../shards/node/approved-masters.js";
 import { type ArchiveSource, type Manifest, badBackup, unpack } from "./archive.js";
+import { openSecrets } from "./earlier-secrets.js";
 import { rolesWithin } from "./nested.js";
-import { openSecrets } from "./plain-secrets.js";
+import { type PassphraseChoice, type RestoredPassphrase, settlePassphrase } from "./restored-passphrase.js";
 import { isTransient, isWholeMesh } from "./roles.js";
 import { walk } from "./walk.js";
 
@@ -25,18 +26,23 @@ const HAS_SHARDS: readonly string[] = ["validator", "registrar"];
 export interface RestoreOptions extends ArchiveSource {
   /** Whether a data folder of the same role is moved aside. */
   readonly replace: boolean;
-  /** Called with the unpacked folder if the backup has encrypted secrets; by default it is read from the environment. */
+  /** Called with the unpacked folder if the backup is of format 2; by default it is read from the environment. */
   readonly passphrase?: (folder: string) => Promise<string>;
+  /** For a backup that contains its passphrase. By default the folder keeps that one. */
+  readonly choice?: PassphraseChoice;
 }
 
-export type Restored = Manifest & {
-  readonly folder: string;
-  readonly setAside: string | undefined;
-  /** Lines that name the later changes of shards that were kept, and the commands that repeat the others. */
-  readonly laterShards: readonly string[];
-};
+export type Restored = Manifest &
+  RestoredPassphrase & {
+    /** Whether the folder needs a passphrase that the backup lacks, since an earlier version made it. */
+    readonly lacksPassphrase: boolean;
+    readonly folder: string;
+    readonly setAside: string | undefined;
+    /** Lines that name the later changes of shards that were kept, and the commands that repeat the others. */
+    readonly laterShards: readonly string[];
+  };
 
-/** @throws SwarmkeepError `folder-exists`, `folder-locked`, `folder-role`, and errors of `unpack` and `openSecrets` */
+/** @throws SwarmkeepError `folder-exists`, `folder-locked`, `folder-role`, and errors of `unpack`, `openSecrets` and `settlePassphrase` */
 export async function restore(
   archive: AsyncIterable<Uint8Array>,
   path: string,
@@ -61,12 +67,19 @@ export async function restore(
   try {
     await makeFolder(parent);
     draft = await mkdtemp(join(parent, UNPACKING));
-    const manifest = await unpackChecked(archive, draft, options);
-    await prepareAcme(folder, draft);
-    failpoint("restore.before-rename");
+    const { manifest, passphrase } = await unpackChecked(archive, draft, options);
     if (isTaken) {
       await expectRole(folder, manifest.role);
       await expectUnused(folder);
+    }
+    const settled =
+      passphrase === undefined || options.choice === undefined
+        ? { resealed: false, passphraseFile: undefined }
+        : await settlePassphrase({ draft, folder }, passphrase, options.choice);
+    const lacksPassphrase = passphrase === undefined && isSealed(draft);
+    await prepareAcme(folder, draft);
+    failpoint("restore.before-rename");
+    if (isTaken) {
       await carryRevocations(folder, draft);
       await keepWithheld(folder, draft);
       if (HAS_SHARDS.includes(manifest.role) || isWholeMesh(manifest.role))
@@ -81,7 +94,7 @@ export async function restore(
     if (isFilled) await moveContent(draft, folder);
     else await rename(draft, folder);
     await syncFolder(parent);
-    return { ...manifest, folder, setAside: aside, laterShards };
+    return { ...manifest, ...settled, lacksPassphrase, folder, setAside: aside, laterShards };
   } catch (error) {
     throw fileError(folder, error);
   } finally {
@@ -101,9 +114,10 @@ function isEmpty(folder: string): boolean {
 async function unpackChecked(
   archive: AsyncIterable<Uint8Array>,
   draft: string,
-  { name, sha256, passphrase = (folder) => readPassphrase({}, folder) }: RestoreOptions,
-): Promise<Manifest> {
-  const { manifest } = await unpack(archive, draft, { name, sha256 });
+  { name, sha256, key, passphrase = (folder) => readPassphrase({}, folder) }: RestoreOptions,
+) {
+  const unpacked = await unpack(archive, draft, { name, sha256, key });
+  const { manifest } = unpacked;
   if (!(await hasDataFolder(draft)) || (await roleOfFolder(draft)) !== manifest.role) {
     throw badBackup(name, `it has no data folder of the role ${manifest.role}`);
   }
@@ -116,7 +130,7 @@ async function unpackChecked(
     draft,
     ...[...walk(draft, ({ name: one }) => !isTransient(one))].map(({ path }) => join(draft, path)),
   ]);
-  return manifest;
+  return unpacked;
 }
 
 /**

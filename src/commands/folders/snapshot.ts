@@ -10,7 +10,6 @@ import {
   type BigIntStats,
   chmodSync,
   closeSync,
-  constants,
   copyFileSync,
   mkdirSync,
   openSync,
@@ -42,6 +41,8 @@ export interface SnapshotOptions {
   readonly isWanted: (found: Found) => boolean;
   /** Whether files other than journals and databases are valid each by itself, as those of a daemon are. */
   readonly areIndependent: boolean;
+  /** Copies one file, in place of a plain copy. */
+  readonly copyFile?: (from: string, to: string, path: string) => void;
   /** Called after each file is copied. */
   readonly onCopied?: (path: string) => void;
 }
@@ -91,7 +92,7 @@ function pass(
   copy: string,
   copied: Map<string, Version>,
   marks: Set<string>,
-  { isWanted, onCopied }: SnapshotOptions,
+  { isWanted, copyFile = (from, to) => copyFileSync(from, to), onCopied }: SnapshotOptions,
 ): { changed: string[]; isWhole: boolean } {
   // A mesh's chain comes last, so that it has every block that the copies of its validators refer to.
   const rank = ({ path }: Found): number => Number(/^chain\b/.test(path));
@@ -113,7 +114,8 @@ function pass(
     const isLastSegment = lastSegments.get(dirname(path)) === path;
     const [before, known] = [versionOf(from, stats, isLastSegment), copied.get(path)];
     if (before.identity === known?.identity && before.size === known.size) continue;
-    const isCopied = stats !== undefined && unlessGone(from, () => copyEntry(from, to, stats));
+    const isCopied =
+      stats !== undefined && unlessGone(from, () => copyEntry(to, stats, () => copyFile(from, to, path)));
     onCopied?.(path);
     // Copy the WAL again: a reused WAL changes without growing, and replaying a stale copy would overwrite newer pages
     // of the database.
@@ -147,10 +149,10 @@ function logHeader(path: string): string {
   }
 }
 
-function copyEntry(from: string, to: string, stats: BigIntStats): true {
+function copyEntry(to: string, stats: BigIntStats, copyFile: () => void): true {
   rmSync(to, { recursive: true, force: true });
   if (stats.isDirectory()) mkdirSync(to);
-  else copyFileSync(from, to, constants.COPYFILE_FICLONE);
+  else copyFile();
   // Preserve only the read and search bits for group and others. The copy's parent folder is private anyway.
   const shared = Number(stats.mode) & 0o055;
   chmodSync(to, (stats.isDirectory() ? PRIVATE_FOLDER : PRIVATE_FILE) | shared);

@@ -1,4 +1,5 @@
 /** `swarmkeep mesh create`: founds a consortium, whose sites and registrar join by invitation. */
+import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 
@@ -7,6 +8,7 @@ import type { Command } from "commander";
 
 import { toHex0x } from "../../base/encoding/hex.js";
 import { formatEndpoint } from "../../base/net/endpoint.js";
+import { rememberRecipient } from "../../base/runtime/backup-recipient.js";
 import { openSharedFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
@@ -24,9 +26,12 @@ import { holdingPorts, listeningPortsOf } from "../../invitation/held-ports.js";
 import { type Part, type Site, REGISTRAR, parseSites } from "../../invitation/invitation.js";
 import { initialiseReader } from "../../invitation/reader.js";
 import { type Arrived, Reception } from "../../invitation/reception.js";
-import { OPERATOR_ROLE, defaultSpareFolder } from "../../operator/mesh/operator-folder.js";
+import { OPERATOR_ROLE } from "../../operator/mesh/operator-folder.js";
+import { hasUnnamedSpare } from "../../operator/roots/spare-folder.js";
 import { type CommandContext, action } from "../../terminal/command.js";
 import { type OutageOption, budgetOf, outageOption } from "../mesh/outage-option.js";
+import { requiredSpareLock, spareFingerprintOf, spareLine } from "../mesh/spare-key.js";
+import { type RecipientOption, givenRecipient, recipientOption } from "../shared/age-keys.js";
 import { type KeystoreOptions, fastKeystore } from "../shared/options.js";
 import { ownTerminal } from "../shared/terminal.js";
 import { confirmGuests, expectSameFingerprints } from "./confirmation.js";
@@ -42,15 +47,13 @@ import {
   withHostOptions,
   withNodeOptions,
 } from "./options.js";
-import { expectSpareFolder, spareOf } from "./spare-step.js";
 
-interface CreateOptions extends HostOptions, NodeOptions, KeystoreOptions, OutageOption {
+interface CreateOptions extends HostOptions, NodeOptions, KeystoreOptions, RecipientOption, OutageOption {
   readonly site: readonly string[];
   readonly devices: string;
   readonly scope: string;
   readonly name: string;
   readonly confirm?: readonly string[];
-  readonly spareOut?: string;
 }
 
 /** @param mesh registers the commands of `swarmkeep mesh`, which this one uses as its steps */
@@ -72,7 +75,7 @@ export function registerCreate(group: Command, mesh: (group: Command) => void): 
       "--confirm <fingerprint...>",
       "the fingerprints that the guests' commands show; required without a terminal",
     )
-    .option("--spare-out <folder>", "folder for the spare root key (default: spare-root, beside the data folder)");
+    .addOption(recipientOption("the spare root key, and each backup,"));
   withNodeOptions(withHostOptions(command))
     .addOption(fastKeystore())
     // The copy counts as reading every option, since a repeated command rightly has no use for some.
@@ -108,7 +111,7 @@ async function create(context: CommandContext, options: CreateOptions, mesh: (gr
     { kind: "registrar", name: REGISTRAR, ...grant },
   ];
   const [data, waiting] = [resolve(context.dataFolder(OPERATOR_ROLE)), waitingOf(context, options)];
-  const spareOut = resolve(options.spareOut ?? defaultSpareFolder(data));
+  const recipient = await givenRecipient(options);
   // A founding by files has a folder `invitations` too once it has invited a further site, but no list of founders.
   if (GuestList.exists(data, "founding")) await openSharedFolder(data, OPERATOR_ROLE);
   else await expectUnusedFolder(data, OPERATOR_ROLE);
@@ -120,15 +123,16 @@ async function create(context: CommandContext, options: CreateOptions, mesh: (gr
     if (isConfirmed) expectSameAddresses(options, await openNodeFolder(data));
     const given = options.confirm?.map((fingerprint) => fingerprint.toLowerCase());
     if (isConfirmed && given !== undefined) expectSameFingerprints(list.guests as Arrived[], given);
-    const isFounded = isConfirmed && (await spareOf(data)) !== undefined;
+    const isFounded = isConfirmed && (await hasNamedSpare(data));
     const isServed = list.guests.every(({ state }) => state === "served");
     if (isFounded && isServed && options.inviteAgain === undefined) return await printFounded(context, data, false);
 
     const { listen, endpoint } = await hostAddresses(options, (sites[0] as Site).host);
     await expectEngines();
-    if (!isFounded) await expectSpareFolder(spareOut, data, isConfirmed);
-    // Asked for now, although it is first used after the guests have arrived.
+    // Both are asked for now, although they are first used after the guests have arrived.
     if (!isFounded) await context.passphrase(data);
+    if (!isFounded && waiting !== undefined && !hasUnnamedSpare(data))
+      await requiredSpareLock(context, data, options, context.next("mesh create ..."));
     const before = hasNode(data) ? await openNodeFolder(data) : undefined;
     // Once the guests are confirmed, the node's address is in the roster.
     const node = isConfirmed
@@ -140,13 +144,14 @@ async function create(context: CommandContext, options: CreateOptions, mesh: (gr
         );
     const host = { endpoint: formatEndpoint(endpoint), certificate: node.identity.certificate };
     const invitations = await list.invite(parts, host, options.inviteAgain);
+    if (recipient !== undefined) await rememberRecipient(data, recipient);
     const lines = invitationLines(invitations, endpoint, options.inviteAgain);
     if (waiting === undefined) {
       const changed = list.hasChanged || !isDeepStrictEqual(before?.settings, node.settings);
       return context.print({ changed, founded: isFounded, invitations }, [...lines, ...changeLine(changed)].join("\n"));
     }
     const reception = new Reception({ list, names: parts.map(({ name }) => name) });
-    const founding: Founding = { ...options, data, spareOut, parameters, node, list, reception, waiting, mesh };
+    const founding: Founding = { ...options, data, parameters, node, list, reception, waiting, mesh };
     const listener = await reception.listen(node, listen);
     try {
       if (!isConfirmed) {
@@ -161,7 +166,7 @@ async function create(context: CommandContext, options: CreateOptions, mesh: (gr
     } finally {
       await listener.close();
     }
-    await printFounded(context, data, !isFounded || list.hasChanged, isFounded ? undefined : spareOut);
+    await printFounded(context, data, !isFounded || list.hasChanged);
   } finally {
     await list.close();
   }
@@ -182,21 +187,25 @@ async function gather(
   await reception.confirm();
 }
 
-async function printFounded(context: CommandContext, data: string, changed: boolean, spare?: string): Promise<void> {
+/** Whether the last step is done. After a replacement of the root, the spare key may be unknown. */
+async function hasNamedSpare(data: string): Promise<boolean> {
+  if (!existsSync(join(data, MESH_FILE))) return false;
+  if (existsSync(join(data, "later-roots"))) return true;
+  return !hasUnnamedSpare(data) && (await spareFingerprintOf(data)) !== undefined;
+}
+
+async function printFounded(context: CommandContext, data: string, changed: boolean): Promise<void> {
   const meshFile = join(data, MESH_FILE);
-  const [{ meshId, rootFingerprint }, { fingerprint: spareFingerprint } = {}] = [
+  const [{ meshId, rootFingerprint }, spareFingerprint] = [
     await readMeshFile(meshFile),
-    await spareOf(data),
+    await spareFingerprintOf(data),
   ];
   context.print(
-    { changed, founded: true, meshId, rootFingerprint, meshFile, spare, spareFingerprint },
+    { changed, founded: true, meshId, rootFingerprint, meshFile, spareFingerprint },
     [
       `mesh         ${toHex0x(meshId)}`,
       `root CA      SHA-256 ${bytesToHex(rootFingerprint)}; devices and verifiers trust this value`,
-      ...(spareFingerprint === undefined
-        ? []
-        : [`spare key    SHA-256 ${bytesToHex(spareFingerprint)}; give this value to the sites' operators`]),
-      ...(spare === undefined ? [] : [`             ${spare}; move it offline, apart from the root key`]),
+      ...(spareFingerprint === undefined ? [] : [spareLine(spareFingerprint)]),
       ...changeLine(changed),
     ].join("\n"),
   );

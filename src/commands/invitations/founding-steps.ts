@@ -24,14 +24,15 @@ import type { Waiting } from "../../invitation/waiting.js";
 import { missingForKeys } from "../../operator/mesh/first-keys.js";
 import { foundingMembers } from "../../operator/mesh/founders.js";
 import { operatorOf, parseMember, parseRegistrar } from "../../operator/mesh/genesis.js";
+import { nameFirstSpare } from "../../operator/roots/root-operator.js";
 import { type CommandContext, perform } from "../../terminal/command.js";
 import { certify, deploy } from "../mesh/found.js";
-import type { KeystoreOptions } from "../shared/options.js";
+import { makeSpare, requiredSpareLock, spareFingerprintOf } from "../mesh/spare-key.js";
+import { type KeystoreOptions, keystoreCost } from "../shared/options.js";
 import { withOperator } from "../shared/sessions.js";
 import { expectInvitedHosts } from "./founding-checks.js";
 import { waitAsHost } from "./hosting.js";
 import { announce, announceRoster } from "./options.js";
-import { reopenSpare } from "./spare-step.js";
 
 export interface Founding extends KeystoreOptions {
   readonly data: string;
@@ -39,7 +40,6 @@ export interface Founding extends KeystoreOptions {
   readonly name: string;
   readonly surviveOutage?: string;
   readonly parameters: MeshParameters;
-  readonly spareOut: string;
   readonly node: NodeFolder;
   readonly list: GuestList;
   readonly reception: Reception;
@@ -119,8 +119,12 @@ export async function foundWithGuests(context: CommandContext, founding: Foundin
   // The confirmation covers only the first keys. Later ones need `mesh certify`, which asks again.
   const { generation } = await withLedger(mesh, ({ contracts }) => contracts.groupKeys.office());
   if (generation === 1n) await certify(context, {}, true, (hosts) => expectInvitedHosts(hosts, sites));
-  await reopenSpare(founding.spareOut, mesh);
-  await perform(context, founding.mesh, ["root", "spare", `--out=${founding.spareOut}`, ...costOf(founding)]);
+  await withOperator(context, async (operator) => {
+    // A founding that an earlier version began has no spare key yet.
+    if ((await spareFingerprintOf(data)) === undefined)
+      await makeSpare(operator, await requiredSpareLock(context, data, {}), { cost: keystoreCost(founding) });
+    await nameFirstSpare(operator, mesh);
+  });
 }
 
 /** Returns the nodes for which the first block waits; undefined once the founder's node serves it. */

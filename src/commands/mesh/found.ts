@@ -22,7 +22,10 @@ import { foundMesh } from "../../operator/mesh/founding.js";
 import { expectMembers, parseMember, parseRegistrar } from "../../operator/mesh/genesis.js";
 import { describeCertification, keyHolders } from "../../operator/mesh/key-holders.js";
 import { costOfDay, gasPriceOf } from "../../committee/client/running-costs.js";
+import { OPERATOR_ROLE } from "../../operator/mesh/operator-folder.js";
+import { nameFirstSpare } from "../../operator/roots/root-operator.js";
 import { END_OVERLAP } from "./overlap-option.js";
+import { ensureSpare, spareFingerprintOf, spareLine } from "./spare-key.js";
 
 const WAIT = { minimum: 1, maximum: 30 * 86_400 } as const;
 const CRL_URL = [
@@ -129,8 +132,16 @@ async function found(context: CommandContext, options: FoundOptions): Promise<vo
   await withLedger(mesh, (ledger) => awaitFirstKeys(ledger, members, seconds));
   const certified = await certify(context, options, true);
   const fingerprint = `root CA      SHA-256 ${bytesToHex(mesh.rootFingerprint)}; devices and verifiers trust this value`;
-  const spare = `spare key    only a spare key can replace a lost root key: ${context.next("mesh root spare --out FOLDER")}`;
-  context.print({ ...value, ...certified.value }, [...certified.lines, fingerprint, spare].join("\n"));
+  const spareFingerprint = await spareFingerprintOf(context.dataFolder(OPERATOR_ROLE));
+  const spare =
+    spareFingerprint === undefined
+      ? `spare key    only a spare key can replace a lost root key: ${context.next("mesh root spare")}`
+      : spareLine(spareFingerprint);
+  const backup = `next         ${context.next("backup --out founder.backup")}`;
+  context.print(
+    { ...value, ...certified.value, spareFingerprint },
+    [...certified.lines, fingerprint, spare, backup].join("\n"),
+  );
 }
 
 /**
@@ -176,6 +187,7 @@ export async function deploy(
   const terminal = ownTerminal();
   const isJson = context.globals.json === true;
   return withOperator(context, async (operator) => {
+    await ensureSpare(context, operator);
     const startChain = async (): Promise<bigint> => {
       const [path, parameters] = [operator.folder.file(CHAIN_FILE), await operator.parameters()];
       expectMembers(members, parameters.committeeSize);
@@ -216,6 +228,8 @@ export async function deploy(
         else if (!isJson) terminal.write(genesis);
       },
     });
+    // `mesh create` names it as its last step, which marks that founding as complete.
+    if (review !== "none") await nameFirstSpare(operator, mesh);
     if (fund !== undefined) {
       await withLedger(mesh, (ledger) =>
         withSender(ledger.endpoint, operator.wallet, (sender) => payFounders(operator.folder, ledger, sender, fund)),

@@ -9,11 +9,13 @@ import { CHAINS, CHAIN_PARAMETERS, DEFAULT_CHAIN, deepestFinal } from "../../com
 import { addCompanion } from "../../operator/mesh/companions.js";
 import type { Custody } from "../../committee/client/custody-link.js";
 import { createOperatorFolder, parametersPath } from "../../operator/mesh/operator-folder.js";
+import { rememberRecipient } from "../../base/runtime/backup-recipient.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { type CommandContext, action } from "../../terminal/command.js";
+import { type RecipientOption, givenRecipient, recipientOption } from "../shared/age-keys.js";
 import { type CustodyOptions, custodyLocations, withCustody, withCustodyOptions } from "../shared/custody.js";
 import { type KeystoreOptions, choose, fastKeystore, keystoreCost } from "../shared/options.js";
 import { withOperator } from "../shared/sessions.js";
@@ -26,6 +28,7 @@ import { registerGovernance } from "./govern.js";
 import { registerCompany } from "./company.js";
 import { registerClaim } from "./claim.js";
 import { registerMigrate } from "./migrate.js";
+import { makeSpare, spareFingerprintOf, spareLine, spareLock } from "./spare-key.js";
 import { registerNext } from "./next.js";
 import { registerStatus } from "./status.js";
 import { registerRecover } from "./recover.js";
@@ -46,7 +49,7 @@ export function register(group: Command): void {
   withCustodyOptions(
     group
       .command("init")
-      .description("create a root CA, the founder's account and the parameters of a new mesh")
+      .description("create a root CA with a spare key, the founder's account and the parameters of a new mesh")
       .option("--name <text>", "common name of the root CA", "Swarmkeep root CA")
       .addOption(new Option("--root-lifetime <time>", ROOT_LIFETIME).conflicts("externalRoot"))
       .option("--external-root <file>", "root certificate whose key is held externally, such as in an HSM")
@@ -58,6 +61,7 @@ export function register(group: Command): void {
         "--seats <number>",
         `size of the committee, ${MINIMUM_COMMITTEE} to ${MAXIMUM_COMMITTEE} (default: 7; 4 for consortium)`,
       )
+      .addOption(recipientOption("the spare root key, and each backup,"))
       .addOption(outageOption())
       .option("--local", "same as --chain local: parameters for a chain on this machine"),
   )
@@ -93,7 +97,7 @@ export function register(group: Command): void {
   registerClaim(group);
 }
 
-interface InitOptions extends KeystoreOptions, CustodyOptions, OutageOption {
+interface InitOptions extends KeystoreOptions, CustodyOptions, OutageOption, RecipientOption {
   readonly name: string;
   readonly rootLifetime?: string;
   readonly externalRoot?: string;
@@ -130,7 +134,13 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
   const chosen = presetWithBudget({ ...CHAIN_PARAMETERS[chain], committeeSize }, budgetOf(options));
   const externalRoot = await readExternalRoot(options.externalRoot);
   const passphrase = await context.passphrase();
-  const operator = await createOperatorFolder(context.dataFolder(ROLE), passphrase, {
+  const path = context.dataFolder(ROLE);
+  const isExternal = externalRoot !== undefined && custodyLocations(options).root === undefined;
+  const [recipient, lock] = [
+    await givenRecipient(options),
+    isExternal ? undefined : await spareLock(context, path, options),
+  ];
+  const operator = await createOperatorFolder(path, passphrase, {
     rootName: options.name,
     rootLifetime: rootLifetimeOf(options.rootLifetime, "--root-lifetime"),
     externalRoot,
@@ -140,12 +150,24 @@ async function init(context: CommandContext, options: InitOptions, custody: Cust
     inCustody: { custody, ...custodyLocations(options) },
   });
   try {
+    if (recipient !== undefined) await rememberRecipient(path, recipient);
+    if (lock !== undefined) await makeSpare(operator, lock, { cost: keystoreCost(options) });
+    const spareFingerprint = await spareFingerprintOf(path);
+    const noSpare = `spare key    none yet, and the founding needs one: ${context.next("mesh root spare --recipient age1...")}`;
     const fingerprint = fingerprintOf(operator.root.certificate);
     const parameters = parametersPath(operator);
     context.print(
-      { folder: operator.folder.path, account: operator.address, rootFingerprint: fingerprint, parameters, chain },
+      {
+        folder: operator.folder.path,
+        account: operator.address,
+        rootFingerprint: fingerprint,
+        spareFingerprint,
+        parameters,
+        chain,
+      },
       [
         `root CA      SHA-256 ${bytesToHex(fingerprint)}`,
+        ...(isExternal ? [] : [spareFingerprint === undefined ? noSpare : spareLine(spareFingerprint)]),
         `account      ${operator.address}; ${chain === "consortium" ? "the ledger's genesis will fund it" : "fund it: it pays for the deployment"}`,
         `parameters   ${parameters}; edit them before the deployment: afterwards only a move changes them`,
         `times        for ${chain}${options.chain === undefined && chain === DEFAULT_CHAIN ? ", as no --chain was named" : ""}; mesh deploy checks them against the chain`,

@@ -7,6 +7,7 @@ import { type Command, Option } from "commander";
 
 import { checkedNameSpace } from "../../base/encoding/x509/name-spaces.js";
 import { meshLabel, meshName } from "../../base/encoding/x509/x509-names.js";
+import { readAccountAddress } from "../../base/runtime/account-keystore.js";
 import { PUBLIC_FILE } from "../../base/runtime/atomic-file.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
@@ -16,6 +17,13 @@ import { writeOutput } from "../../base/runtime/output.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { when } from "../../base/statements/time.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
+import {
+  type IdentityOption,
+  type RecipientOption,
+  identityOption,
+  keySource,
+  recipientOption,
+} from "../shared/age-keys.js";
 import { type CustodyOptions, custodyLocations } from "../shared/custody.js";
 import {
   type KeystoreOptions,
@@ -37,7 +45,7 @@ import { checkedCrlUrl } from "../../operator/mesh/certification.js";
 import { type CertifiedNames, describeNames } from "../../operator/mesh/certified-names.js";
 import { changedNameSpaces, checkedSharedNames } from "../../operator/names/permitting.js";
 import type { StatedNames } from "../../operator/roots/proposed-names.js";
-import { createOperatorFolder, openOperatorFolder } from "../../operator/mesh/operator-folder.js";
+import { OPERATOR_ROLE, openOperatorFolder } from "../../operator/mesh/operator-folder.js";
 import {
   ROOT_LIFETIMES,
   addLaterRoot,
@@ -67,9 +75,11 @@ import {
   renewRoot,
   replaceRoot,
 } from "../../operator/roots/root-operator.js";
+import { hasUnnamedSpare, spareFolder, sparePassphrase } from "../../operator/roots/spare-folder.js";
 import { signDocumentsAgain, untilRootServed } from "../../operator/roots/root-publishing.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
 import { readPassphrase } from "../../base/runtime/passphrase.js";
+import { makeSpare, requiredSpareLock, spareLine } from "./spare-key.js";
 import { END_OVERLAP } from "./overlap-option.js";
 import { runningOverlap } from "../../ca/client/roots/ledger-overlap.js";
 import { type OverlapChoice, expectOverlapMayEnd } from "../../operator/mesh/former-root.js";
@@ -108,11 +118,8 @@ export function registerRoot(mesh: Command): void {
     .action(action(renew));
   group
     .command("spare")
-    .description("create a spare key and name it in advance: only such a key can replace a lost root key")
-    .requiredOption(
-      "--out <folder>",
-      "folder for the spare key, under the same passphrase; keep it apart from the root",
-    )
+    .description("create a spare key in the founder's folder, and name it: only such a key can replace a lost root key")
+    .addOption(recipientOption("the spare key"))
     .option("--lifetime <time>", SUCCESSOR_LIFETIME)
     .addOption(external())
     .addOption(fastKeystore())
@@ -144,7 +151,8 @@ export function registerRoot(mesh: Command): void {
         "custody",
       ]),
     )
-    .option("--spare-passphrase-file <file>", "with --spare: its passphrase, if the founder's has changed since")
+    .addOption(identityOption("the spare key"))
+    .option("--spare-passphrase-file <file>", "with --spare: its folder's passphrase, in place of a key of age")
     .addOption(external());
   withTokenOptions(replacing, "swarmkeep-root, the mesh's label and the key's number")
     .addOption(new Option("--custody <folder>", "data folder of `swarmkeep keys` with the new key").conflicts("pkcs11"))
@@ -155,7 +163,8 @@ export function registerRoot(mesh: Command): void {
     .action(action(replace));
 }
 
-interface RootOptions extends TokenOptions, CustodyOptions, KeystoreOptions, OverlapChoice, Consent {
+interface RootOptions
+  extends TokenOptions, CustodyOptions, KeystoreOptions, OverlapChoice, Consent, RecipientOption, IdentityOption {
   readonly out: string;
   readonly overlap: string;
   readonly lifetime?: string;
@@ -266,37 +275,41 @@ async function termsOf({ ledger, operator }: RootWork, { lifetime, externalRoot,
   };
 }
 
-function spare(context: CommandContext, options: RootOptions): Promise<void> {
+async function spare(context: CommandContext, options: RootOptions): Promise<void> {
+  const founder = resolve(context.dataFolder(OPERATOR_ROLE));
+  const cost = keystoreCost(options);
+  const [rootLifetime, externalRoot] = [rootLifetimeOf(options.lifetime), await readExternalRoot(options.externalRoot)];
+  const { recipient } = options;
+  const lock = () => requiredSpareLock(context, founder, { recipient });
+  if (!existsSync(join(founder, "mesh.json"))) {
+    return withOperator(context, async (operator) => {
+      const previous = await makeSpare(operator, await lock(), { rootLifetime, externalRoot, cost });
+      await printSpare(context, founder, previous);
+    });
+  }
   return withWork(context, async (work) => {
-    const [terms, passphrase] = [await termsOf(work, options), await context.passphrase(work.operator.folder.path)];
-    // Reuse the folder of an earlier attempt, which may have stopped to wait for a signature by an external root key.
-    // Never reuse a folder that has a mesh file.
-    const made =
-      existsSync(join(options.out, "account.json")) && !existsSync(join(options.out, "mesh.json"))
-        ? await openOperatorFolder(options.out, passphrase)
-        : await createOperatorFolder(options.out, passphrase, {
-            rootName: terms.name,
-            rootLifetime: terms.lifetime,
-            externalRoot: terms.external,
-            parameters: await work.operator.parameters(),
-            now: terms.now,
-            cost: keystoreCost(options),
-          });
-    try {
-      await nameSpare(work, made);
-    } finally {
-      await made.close();
-    }
-    const rootFingerprint = fingerprintOf(made.root.certificate);
-    context.print(
-      { folder: made.folder.path, rootFingerprint, account: made.address },
-      [
-        `spare key    SHA-256 ${bytesToHex(rootFingerprint)}; give this value to the validators' operators now`,
-        `folder       ${made.folder.path}; keep it offline, apart from the root key`,
-        `account      ${made.address}; fund it only if the founder's folder is lost`,
-      ].join("\n"),
-    );
+    const { name, now: start, lifetime } = await termsOf(work, options);
+    const terms = { rootName: name, rootLifetime: lifetime, externalRoot, now: start, cost };
+    // An earlier attempt may have stopped for the signature of an external root key, which covers that attempt's key.
+    const isContinued = hasUnnamedSpare(founder) && work.operator.root.keptIn !== "file";
+    const previous = isContinued ? undefined : await makeSpare(work.operator, await lock(), terms);
+    await nameSpare(work);
+    await printSpare(context, founder, previous);
   });
+}
+
+async function printSpare(context: CommandContext, founder: string, previous: string | undefined): Promise<void> {
+  const folder = spareFolder(founder);
+  const rootFingerprint = fingerprintOf((await readRootCertificate(folder)).encoded);
+  context.print(
+    { folder, rootFingerprint, account: await readAccountAddress(join(folder, "account.json")), previous },
+    [
+      spareLine(rootFingerprint),
+      `folder       ${folder}, encrypted`,
+      ...(previous === undefined ? [] : [`previous     ${previous}; delete it once a backup has the new key`]),
+      `next         take it off this machine in a backup: ${context.next("backup --out founder.backup")}`,
+    ].join("\n"),
+  );
 }
 
 async function newKey(work: RootWork, options: RootOptions): Promise<Uint8Array> {
@@ -311,11 +324,19 @@ async function newKey(work: RootWork, options: RootOptions): Promise<Uint8Array>
   });
 }
 
-async function spareKey(context: CommandContext, work: RootWork, path: string, file?: string): Promise<Uint8Array> {
+async function spareKey(
+  context: CommandContext,
+  work: RootWork,
+  path: string,
+  options: RootOptions,
+): Promise<Uint8Array> {
+  const [key, file] = [keySource(options, "the spare key"), options.sparePassphraseFile];
   if (resolve(path) === resolve(work.operator.folder.path)) return importSpare(work, work.operator);
   const passphrase =
-    file === undefined ? context.passphrase(work.operator.folder.path) : readPassphrase({ file }, path);
-  const opened = await openOperatorFolder(path, await passphrase);
+    file === undefined
+      ? ((await sparePassphrase(path, key)) ?? (await context.passphrase(work.operator.folder.path)))
+      : await readPassphrase({ file }, path);
+  const opened = await openOperatorFolder(path, passphrase);
   return importSpare(work, opened).finally(() => opened.close());
 }
 
@@ -365,7 +386,7 @@ function replace(context: CommandContext, options: RootOptions): Promise<void> {
     const ended = await expectOverlapMayEnd(work.ledger, { endOverlap: options.stolen ?? options.endOverlap });
     const certificate = await (options.spare === undefined
       ? newKey(work, options)
-      : spareKey(context, work, options.spare, options.sparePassphraseFile));
+      : spareKey(context, work, options.spare, options));
     const isSpare = options.spare !== undefined;
     const { proposal, names, dropped } = await proposeReplacement(work, certificate, isSpare, overlap, stated);
     const choice = willCertify(names);
@@ -403,6 +424,6 @@ async function submit(context: CommandContext, work: RootWork, path: string, con
     filesLine(context),
     EST_CLIENTS,
     ...(company?.path.length ? [toCompany] : []),
-    `next         the old root's spare keys are void: ${context.next("mesh root spare --out FOLDER")}`,
+    `next         the old root's spare keys are void: ${context.next("mesh root spare")}`,
   );
 }

@@ -4,6 +4,7 @@ import { ReadStream, isatty } from "node:tty";
 import { Option } from "commander";
 
 import {
+  type AgeKey,
   type AgeKeySource,
   type AgeLock,
   checkedRecipient,
@@ -54,8 +55,8 @@ export function ownPerson(isInputTaken = false): Person {
 /** @param what such as "the backup" */
 export function recipientOption(what: string): Option {
   return new Option(
-    "--recipient <age1...>",
-    `public key of age to which ${what} is encrypted; or ${RECIPIENT_VARIABLE}. Keep its private key on another machine`,
+    "--recipient <key>",
+    `public key of age (age1...) to which ${what} is encrypted; or ${RECIPIENT_VARIABLE}. Keep its private key on another machine`,
   );
 }
 
@@ -93,9 +94,9 @@ export async function askedLock(what: string, { ask, askHidden, write } = ownPer
  * for a passphrase. The source throws `identity-missing`, `bad-age-identity`, and file errors.
  */
 export function keySource({ identityFile }: IdentityOption, name: string, { askHidden } = ownPerson()): AgeKeySource {
-  return async (needed) => {
-    const file = identityFile ?? (process.env[IDENTITY_FILE_VARIABLE] || undefined);
-    const text = process.env[IDENTITY_VARIABLE] || undefined;
+  const file = identityFile ?? (process.env[IDENTITY_FILE_VARIABLE] || undefined);
+  const text = process.env[IDENTITY_VARIABLE] || undefined;
+  const read: AgeKeySource = async (needed) => {
     if (needed === "identity" && file !== undefined) return readIdentityFile(file);
     if (needed === "identity" && text !== undefined) return parseIdentities(text, IDENTITY_VARIABLE);
     if (needed === "passphrase" && askHidden !== undefined) return { passphrase: await askHidden(name, false) };
@@ -106,4 +107,7 @@ export function keySource({ identityFile }: IdentityOption, name: string, { askH
       advice: `Give the recipient's private key with --identity-file or ${IDENTITY_FILE_VARIABLE}. Type a passphrase at a terminal.`,
     });
   };
+  // The file may be a pipe, and nobody should type twice.
+  const keys: Partial<Record<string, Promise<AgeKey>>> = {};
+  return (needed) => (keys[needed] ??= read(needed));
 }

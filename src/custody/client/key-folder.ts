@@ -50,7 +50,7 @@ import { type DataFolder, openDataFolder } from "../../base/runtime/data-folder.
 import { SwarmkeepError, systemCode } from "../../base/runtime/errors.js";
 import { whileLocked } from "../../base/runtime/lock.js";
 import { type MeshFile, readMeshFile, writeMeshFile } from "../../base/runtime/mesh-file.js";
-import { type KdfCost, type Sealer, addRecipient, openSealer, recipientOf } from "../../base/runtime/sealed-file.js";
+import { type KdfCost, type Sealer, openSealer } from "../../base/runtime/sealed-file.js";
 import { MAXIMUM_COMMITTEE } from "../../base/statements/quorum.js";
 import { type ClientSettings, readClientSettings } from "./client-settings.js";
 import { formerCreationTime } from "./early-files.js";
@@ -230,12 +230,6 @@ export async function openKeys(path: string, passphrase: string): Promise<KeyFol
   } finally {
     sealer.wipe();
   }
-}
-
-/** Lets backups of a folder of an earlier version encrypt its tokens. @throws SwarmkeepError `folder-locked` */
-export async function prepareBackups(folder: KeyFolder, passphrase: string): Promise<void> {
-  const path = join(folder.path, FILE.kdf);
-  if ((await recipientOf(path)) === undefined) await folder.alone(() => addRecipient(path, passphrase));
 }
 
 export const MAXIMUM_NAME_LENGTH = 64;

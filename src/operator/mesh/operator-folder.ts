@@ -7,6 +7,7 @@
  * root-custody.json           or in custody (custody-link.ts)
  * later-roots/                the same files for each later key; root.pem selects the one in force
  * cross-certificates.pem      the certificates for the group keys that this folder has signed (own-certificates.ts)
+ * spare-root/                 the spare key, under a passphrase of its own (../roots/spare-folder.ts)
  * spare-naming.sig            in the folder of a spare key: the signature of the root that named it
  * p256/                       the P-256 root, with the same files
  * issuer-chain.cbor           the newest issuer chain
@@ -27,7 +28,6 @@
  * ```
  */
 import { chmod } from "node:fs/promises";
-import { resolve } from "node:path";
 
 import { Wallet } from "ethers";
 
@@ -107,11 +107,6 @@ export interface OperatorOptions {
 /** Returns the path of the genesis parameters, for messages. */
 export function parametersPath({ folder }: { readonly folder: Pick<DataFolder, "file"> }): string {
   return folder.file(FILE.parameters);
-}
-
-/** Returns where `mesh create` puts the spare key: outside the founder's folder, whose backups must not contain it. */
-export function defaultSpareFolder(path: string): string {
-  return resolve(path, "..", "spare-root");
 }
 
 /** Creates the folder. @throws SwarmkeepError `operator-exists`, `bad-root`, and data folder errors */

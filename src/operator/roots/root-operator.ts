@@ -13,7 +13,7 @@ import type { TransactionSender } from "../../ledger/sender.js";
 import { readIfPresent, writeAtomically } from "../../base/runtime/atomic-file.js";
 import { nativeSignatures } from "../../base/runtime/device-signatures.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
-import { writeMeshFile } from "../../base/runtime/mesh-file.js";
+import { type MeshFile, writeMeshFile } from "../../base/runtime/mesh-file.js";
 import { statementDigest } from "../../base/statements/eip712.js";
 import { type MeshLedger, blockTime } from "../../committee/client/ledger.js";
 import { certifyUnderRoot, groupFacts } from "../mesh/certification.js";
@@ -28,10 +28,12 @@ import {
   laterKeyFolder,
   namedSpareFile,
   openRootOf,
+  readRootCertificate,
   selectRoot,
 } from "../mesh/root-ca.js";
 import { expectChangeableRoot, expectInForce, readCertifiedState, readRoots, waitingRoot } from "../mesh/root-state.js";
 import { ROOT_REPLACEMENT, type ReplacementProposal, proposedRoot } from "../proposals/kinds/root-replacement.js";
+import { hasUnnamedSpare, spareFolder } from "./spare-folder.js";
 import { withSigners } from "../../ca/client/signers.js";
 import { hasSameKey, isRenewal, successionValues, verifyRootStep } from "../../ca/core/roots/root-steps.js";
 import { extendRoot } from "../mesh/root-renewal.js";
@@ -40,7 +42,7 @@ import { openSecondRoot } from "../issuer/second-root.js";
 import { crossCertificatesBy } from "../../ca/client/roots/ledger-certificates.js";
 import { type LedgerRoots, ifValid, lastingSeparator } from "../../ca/client/roots/ledger-roots.js";
 
-export const NAMING_FILE = "spare-naming.sig";
+const NAMING_FILE = "spare-naming.sig";
 const PROPOSAL_SECONDS = 7 * 86_400;
 
 export interface RootWork {
@@ -94,9 +96,17 @@ function signSuccession(
   isSpare: boolean,
 ): Promise<Uint8Array> {
   expectInForce(operator.root, roots);
-  const values = successionValues(roots.replaced.length + 1, next, isSpare);
-  const digest = statementDigest(lastingSeparator(ledger.mesh), "RootSuccession", values);
-  return operator.root.sign(`root-${isSpare ? "spare" : "succession"}-${values.number}`, digest);
+  return signedStep(operator.root, ledger.mesh, successionValues(roots.replaced.length + 1, next, isSpare), isSpare);
+}
+
+function signedStep(
+  root: RootAuthority,
+  mesh: MeshFile,
+  values: ReturnType<typeof successionValues>,
+  isSpare: boolean,
+) {
+  const digest = statementDigest(lastingSeparator(mesh), "RootSuccession", values);
+  return root.sign(`root-${isSpare ? "spare" : "succession"}-${values.number}`, digest);
 }
 
 /**
@@ -115,15 +125,33 @@ async function expectUnused(
   });
 }
 
-/** Names the root of another folder as the spare key. Nothing is published. */
-export async function nameSpare(work: RootWork, spare: OperatorFolder): Promise<void> {
-  const [roots, next] = [await readRoots(work.ledger), decodeX509Certificate(spare.root.certificate, "root")];
+/** Names the key in the founder's spare folder as the successor of the current root. Nothing is published. */
+export async function nameSpare(work: RootWork): Promise<void> {
+  const { path } = work.operator.folder;
+  const [roots, next] = [await readRoots(work.ledger), await readRootCertificate(spareFolder(path))];
   await expectUnused(work.operator, roots, next);
-  const signature = await signSuccession(work, roots, next, true);
+  await storeNaming(work.operator, work.ledger.mesh, next, await signSuccession(work, roots, next, true));
+}
+
+/** Works like `nameSpare` for a mesh that was just founded, whose ledger may not be final yet. It can be repeated. */
+export async function nameFirstSpare(operator: OperatorFolder, mesh: MeshFile): Promise<void> {
+  const { folder, root } = operator;
+  if (!hasUnnamedSpare(folder.path) || existsSync(folder.file("later-roots"))) return;
+  const next = await readRootCertificate(spareFolder(folder.path));
+  await storeNaming(operator, mesh, next, await signedStep(root, mesh, successionValues(1, next, true), true));
+}
+
+async function storeNaming(
+  { folder, root }: OperatorFolder,
+  mesh: MeshFile,
+  next: X509Certificate,
+  signature: Uint8Array,
+): Promise<void> {
+  const spare = spareFolder(folder.path);
+  await writeAtomically(join(spare, NAMING_FILE), signature);
+  await writeAtomically(namedSpareFile(folder.path, root.certificate), next.encoded);
   // The mesh file is written last, and marks the folder as complete.
-  await writeAtomically(spare.folder.file(NAMING_FILE), signature);
-  await writeMeshFile(spare.folder.file("mesh.json"), work.ledger.mesh);
-  await writeAtomically(namedSpareFile(work.operator.folder.path, roots.current.encoded), next.encoded);
+  await writeMeshFile(join(spare, "mesh.json"), mesh);
 }
 
 /** Copies a spare key into the founder's folder, and returns its certificate. */
@@ -150,7 +178,7 @@ async function namingIn(folder: string, certificate: Uint8Array, ledger: MeshLed
   throw new SwarmkeepError(`${folder} has no spare key that the current root has named for this mesh`, {
     kind: "refused",
     code: "not-a-spare",
-    advice: "Give the folder that `swarmkeep mesh root spare` wrote after the last replacement.",
+    advice: "Give the folder spare-root of the founder's folder, or a copy of it from after the last replacement.",
     details: { folder },
   });
 }

@@ -16,6 +16,7 @@ import { backUp } from "../../../src/commands/folders/backup.js";
 import { createOperatorFolder } from "../../../src/operator/mesh/operator-folder.js";
 import { LOCAL_PARAMETERS } from "../../../src/committee/client/parameters.js";
 import { newRecoveryFile } from "../../../src/custody/client/recovery-files.js";
+import { TO_RECIPIENT } from "../../backup-key.js";
 import { codeOf } from "../../custody/client/custodian-servers.js";
 import { removeScratchFolders, scratchFolder } from "./scratch.js";
 
@@ -63,10 +64,10 @@ describe("files with key material", () => {
 
   it("outlast a backup with the same name", async () => {
     await (await openDataFolder(file("data"), "keys")).close();
-    await backUp(file("data"), file("out"), false);
+    await backUp(file("data"), file("out"), TO_RECIPIENT);
     const first = await readFile(file("out"));
     await writeFile(join(file("data"), "later"), "");
-    expect(await readFile((await backUp(file("data"), file("out"), false)).previous ?? "")).to.deep.equal(first);
+    expect(await readFile((await backUp(file("data"), file("out"), TO_RECIPIENT)).previous ?? "")).to.deep.equal(first);
     expect(await codeOf(writeOutput(file("out"), "other"))).to.equal("key-file-exists");
   });
 

@@ -57,11 +57,7 @@ const COMMANDS: readonly (readonly [ServiceRole, string, string])[] = [
   ["registrar", "mesh grant --statement -", "swarmkeep-as registrar mesh grant --statement - < FILE"],
   ["registrar", "device join --token-file 'a b'", "swarmkeep-as device device join --token-file - < 'a b'"],
   ["own-mesh", "restore FILE --replace", "swarmkeep-as own-mesh restore - --replace < FILE"],
-  [
-    "operator",
-    "mesh root spare --out FOLDER",
-    "swarmkeep-as operator mesh root spare --out /var/lib/swarmkeep-operator/FOLDER",
-  ],
+  ["operator", "mesh root spare --recipient age1...", "swarmkeep-as operator mesh root spare --recipient age1..."],
   [
     "registrar",
     "shards delegate --fleet 1 --out a.key --data /var/lib/swarmkeep-registrar/registrar",

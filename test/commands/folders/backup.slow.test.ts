@@ -12,7 +12,7 @@ import type { Backup } from "../../../src/commands/folders/backup.js";
 import type { Restored } from "../../../src/commands/folders/restore.js";
 import { LeaseStore } from "../../../src/committee/node/signing/lease-store.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { run, withTool } from "../../tools.js";
+import { run } from "../../tools.js";
 import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { ROLES, filesOf, json, makeWholeMesh } from "./roles.js";
@@ -40,11 +40,11 @@ describe("backup and restore", () => {
     it(`give a folder of the role ${role} back, which then works`, async () => {
       await make(folder);
       const before = await use(folder, PASSPHRASE);
-      const files = await filesOf(folder);
       expect(await backUp()).to.deep.include({ role, leftOut: [], changing: [] });
+      const files = await filesOf(folder);
       expect(await modeOf(file)).to.equal("600");
       expect((await json<Restored>(restoring())).role).to.equal(role);
-      const { "restored.json": mark, ...restored } = await filesOf(target);
+      const { "restored.json": mark, "spare-root/restored.json": _, ...restored } = await filesOf(target);
       expect(mark).to.be.a("string");
       expect(restored).to.deep.equal(files);
       expect(await use(target, PASSPHRASE)).to.deep.equal(before);
@@ -58,10 +58,11 @@ describe("backup and restore", () => {
       "later/version.bin",
       `${"ä".repeat(100)}/${"n".repeat(200)}`,
       "folder.json",
+      "backup-recipient",
     ];
     await plant("validator", [
       ...shares,
-      ...others.slice(0, -1),
+      ...others.slice(0, -2),
       "custody/approvals/a.sealed",
       "custody/runs/a.sealed",
       ".a.0123456789ab.tmp",
@@ -86,7 +87,7 @@ describe("backup and restore", () => {
     const { stdout } = await swarmkeepInProcess(["backup", "--data", folder, "--out", file]).finally(() =>
       running.close(),
     );
-    expect(stdout).to.contain("left out: logs").and.to.contain("encrypt it");
+    expect(stdout).to.contain("left out: logs");
     await json(restoring());
     const { "logs/validator-1.log": _, ...kept } = await filesOf(folder);
     expect(await filesOf(target))
@@ -188,14 +189,13 @@ describe("backup and restore", () => {
     expectSentence(await swarmkeepInProcess(restoring()), "environment", "file-missing");
   });
 
-  for (const out of ["-", "/dev/fd/3"])
-    it(`make a file private that the shell has opened for --out ${out}`, async () => {
-      await plant("keys", ["a"]);
-      const script = `umask 022; exec "$0" "$1" backup --data "$2" --out ${out} ${out === "-" ? "" : "3"}> "$3"`;
-      const { code, stderr } = await run("sh", ["-c", script, process.execPath, MAIN, folder, file]);
-      expect([code, await modeOf(file)], stderr).to.deep.equal([0, "600"]);
-      await json(restoring());
-    });
+  it("pass a backup through a pipe", async () => {
+    await plant("keys", ["a"]);
+    const script = '"$0" "$1" backup --data "$2" --out - | "$0" "$1" restore - --data "$3"';
+    const { code, stderr } = await run("sh", ["-c", script, process.execPath, MAIN, folder, target]);
+    expect(code, stderr).to.equal(0);
+    expect(await filesOf(target)).to.include.keys("a");
+  });
 
   it("leave no folder after a crash, so that the restore can be repeated", async () => {
     await plant("keys", ["a"]);
@@ -203,15 +203,6 @@ describe("backup and restore", () => {
     expect((await swarmkeep(restoring(), { SWARMKEEP_FAILPOINT: "restore.before-rename" })).code).to.equal(null);
     expect(existsSync(target)).to.equal(false);
     await json(restoring());
-  });
-
-  withTool("tar", "an archive", () => {
-    it("is read by tar", async () => {
-      await plant("keys", [`${"d".repeat(120)}/a`]);
-      await backUp();
-      await run("tar", ["-xzf", file, "-C", top]);
-      expect(await filesOf(join(top, "data"))).to.deep.equal(await filesOf(folder));
-    });
   });
 
   describe("of an invalid archive", () => {
@@ -275,7 +266,7 @@ describe("backup and restore", () => {
       await expectRefused(await archive(one, { entries: 3 }), "files are missing");
       await expectRefused(await archive(one, { role: "device" }), "no data folder of the role device");
       await expectRefused(await archive(one, { leftOut: [{ path: "\u001b[2J", reason: "a" }] }), "a line of text");
-      await expectRefused(await archive(one, { format: 3 }), "has format 3", "backup-newer");
+      await expectRefused(await archive(one, { format: 4 }), "has format 4", "backup-newer");
       await expectRefused(await archive(one, { bytes: 2 ** 52 }), "the disk has", "disk-full");
       await expectRefused(gzipSync(await packTar(one)), "does not begin with");
       const padded = Buffer.concat([gunzipSync(await archive(one)), Buffer.alloc(20 << 20)]);

@@ -5,17 +5,19 @@ import { gunzipSync, gzipSync } from "node:zlib";
 
 import { expect } from "chai";
 
+import { ageDecrypt } from "../../../src/base/runtime/age.js";
 import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { openJournal } from "../../../src/base/runtime/journal.js";
 import { SqliteStore } from "../../../src/base/runtime/sqlite-store.js";
 import type { Backup } from "../../../src/commands/folders/backup.js";
 import type { CheckedBackup } from "../../../src/commands/folders/check.js";
+import { backupKey } from "../../backup-key.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { MAIN, PASSPHRASE, expectSentence } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { VERSIONS, unpacked } from "../../releases/archives.js";
 import { run } from "../../tools.js";
-import { ROLES, filesOf, json, makeRegistrar, makeWholeMesh, passphraseFile } from "./roles.js";
+import { ROLES, filesOf, json, makeRegistrar, makeWholeMesh } from "./roles.js";
 
 describe("the check of a backup", () => {
   let [top, folder, file] = ["", "", ""];
@@ -45,7 +47,7 @@ describe("the check of a backup", () => {
   }
 
   for (const role of Object.keys(ROLES))
-    it(`accepts that of the role ${role} with its passphrase only, while the folder is locked`, async () => {
+    it(`accepts that of the role ${role} without its passphrase, while the folder is locked`, async () => {
       await make(role);
       const { createdAt, sha256 } = await backUp();
       const running = await openDataFolder(folder, role);
@@ -53,7 +55,7 @@ describe("the check of a backup", () => {
       const result = await json<CheckedBackup>(["restore", "--check", file, "--data", folder]);
       expect(result).to.deep.include({ role, createdAt, sha256, unopened: [] });
       expect(result.keys).to.be.above(0);
-      expectSentence(await attempt("another passphrase"), "environment", "wrong-passphrase");
+      expect((await attempt("another passphrase")).stdout).to.contain("is good");
       expect(await filesOf(top).finally(() => running.close())).to.deep.equal(before);
     });
 
@@ -64,9 +66,8 @@ describe("the check of a backup", () => {
     const { createdAt } = await backUp();
     const empty = join(top, "empty");
     await mkdir(empty);
-    const script = 'cd "$3"; HOME=$3 TMPDIR=$3 exec "$0" "$1" restore --check - --passphrase-file "$4" < "$2"';
-    const secret = await passphraseFile(join(top, "passphrase"), PASSPHRASE);
-    const { stdout, stderr } = await run("sh", ["-c", script, process.execPath, MAIN, file, empty, secret]);
+    const script = 'cd "$3"; HOME=$3 TMPDIR=$3 exec "$0" "$1" restore --check - < "$2"';
+    const { stdout, stderr } = await run("sh", ["-c", script, process.execPath, MAIN, file, empty]);
     expect(stdout, stderr).to.match(/^The backup is good.*\n +role +validator\n +mesh +0x(ab){32}\n/);
     expect(stdout).to.contain(new Date(createdAt * 1_000).toISOString());
     expect(stdout).to.match(/keys +3 opened .*\n +stores +3 read/);
@@ -78,7 +79,7 @@ describe("the check of a backup", () => {
     await backUp();
     expectSentence(await attempt(PASSPHRASE, "--sha256", "0".repeat(64)), "refused", "bad-backup");
     const whole = await readFile(file);
-    const stored = gzipSync(gunzipSync(whole), { level: 0 });
+    const stored = gzipSync(gunzipSync(await ageDecrypt(whole, backupKey, file)), { level: 0 });
     stored.write("x", stored.indexOf('"format":1,"role":"keys"}'));
     for (const content of [whole.subarray(0, 0), whole.subarray(0, whole.length >> 1), whole.subarray(0, -1), stored]) {
       await writeFile(file, content);
@@ -131,16 +132,12 @@ describe("the check of a backup", () => {
     expect(result.stderr).to.contain("lacks account.json");
   });
 
-  it("refuses secrets that the backup has encrypted to another key than the passphrase's", async () => {
-    await make("keys");
-    await writeFile(join(folder, "vault-tokens"), "a token");
+  it("the check finds a spare root key whose encrypted passphrase is damaged", async () => {
+    await make("operator");
+    const path = join(folder, "spare-root", "passphrase.age");
+    await writeFile(path, (await readFile(path)).subarray(0, -1));
     await backUp();
-    expect((await checked()).keys).to.equal(2);
-    const header = JSON.parse(await readFile(join(folder, "kdf.json"), "utf8")) as object;
-    const recipient = `58${"66".repeat(31)}`;
-    await writeFile(join(folder, "kdf.json"), JSON.stringify({ ...header, recipient }));
-    await backUp();
-    expectSentence(await attempt(), "refused", "bad-backup");
+    expectSentence(await attempt(), "refused", "backup-damaged");
   });
 
   it("names deliveries that have a passphrase of their own", async () => {
@@ -152,14 +149,11 @@ describe("the check of a backup", () => {
       .and.not.contain("is good");
   });
 
-  it("opens a whole mesh with the passphrase in it, unless that is encrypted too", async () => {
+  it("opens a whole mesh with the passphrase in it", async () => {
     await makeWholeMesh(folder);
     await writeFile(join(folder, "start.json"), "{}");
     await backUp();
     expect(await checked("another passphrase")).to.deep.include({ hasPassphrase: true, unopened: [] });
-    await backUp("--seal-all");
-    expectSentence(await attempt("another passphrase"), "environment", "wrong-passphrase");
-    expect(await checked()).to.deep.include({ hasPassphrase: false, unopened: [] });
   });
 
   it("asks for no passphrase if the backup has no keys, and refuses --replace", async () => {
@@ -177,6 +171,13 @@ describe("the check of a backup", () => {
       for (const [name, role] of Object.entries({ registrar: "registrar", customer: "keys" })) {
         file = join(stored, `samples/${name}.backup`);
         expect(await checked(passphrase)).to.deep.include({ role, meshId, unopened: [] });
+        expectSentence(await attempt("another passphrase"), "environment", "wrong-passphrase");
+        const restored = join(top, name);
+        const { stdout } = await swarmkeepInProcess(["restore", file, "--data", restored], {
+          SWARMKEEP_PASSPHRASE: passphrase,
+        });
+        expect(stdout).to.contain("This backup has no passphrase");
+        expect(Object.keys(await filesOf(restored)).join()).not.to.match(/for-restore|backup-seal/);
       }
     });
 });

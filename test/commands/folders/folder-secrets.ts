@@ -1,4 +1,4 @@
-/** The secrets of a data folder, found with its passphrase, and what each file of a backup is. */
+/** The secrets of a data folder, found with its passphrase. */
 import { KeyObject, createPrivateKey } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
@@ -57,6 +57,8 @@ export async function secretsOf(
   };
   const secrets: Secret[] = [];
   for (const name of Object.keys(await filesOf(root)).filter(isWanted)) {
+    // The passphrase does not open a spare root key.
+    if (name.includes("spare-root/")) continue;
     const path = join(root, name);
     const text = await readFile(path, "latin1");
     const purpose = SEALED.exec(text)?.[1];
@@ -101,58 +103,4 @@ function partsOf(purpose: string, content: Uint8Array): Secret[] {
     return [createPrivateKey({ key: Buffer.from(content), format: "der", type: "pkcs8" })];
   }
   return content.length <= 80 ? [content.subarray(0, 32), content.subarray(-32)] : [content];
-}
-
-/** Files without a secret, by their path within a data folder. Add a new one only after reading what is written to it. */
-const PUBLIC: Readonly<Record<string, readonly RegExp[]>> = {
-  "*": [/^(folder|mesh|finalised|witnessed-time)\.json$/, /^spending\/spent\.json$/, /^trust\.cbor$/],
-  operator: [
-    /^(deployment|genesis|mesh-parameters)\.json$/,
-    /^ignition\/deployments\/[^/]+\/(artifacts\/Mesh#\w+\.json|deployed_addresses\.json|journal\.jsonl)$/,
-    /^((issuer|company)-chain\.cbor|root-crl\.der|(p256\/)?root\.pem|cross-certificates\.pem)$/,
-  ],
-  validator: [
-    /^(member|validator)\.json$/,
-    /^(authority|crl|crl-delta|root-crl|validator|validator-twin|validator-twin-address)\.der$/,
-    /^(committee-list|company-chain|company-history|head|issuer-chain|presence|revocations)\.cbor$/,
-    /^(acme\/taken-over|inherited|records-term|(crl-serials|remembered-mesh)\.bin|chain\/node\.json)$/,
-    /^(approvals\/(\w+\.json|shard-master-\d+)|crl-twins\/[\w-]+\.crl|(attested|issued|votes)\/\w+\.journal|issued\/issued\.sqlite)$/,
-    // Hashes of codes, used codes and signed rules, which any single validator may know (docs/security/records.md).
-    /^(codes\/codes\.sqlite|codes\.created|host-names\/\d+\.(tightened|first-boot|settings)\.cbor)$/,
-  ],
-  holder: [/^holder\.json$/],
-  registrar: [
-    /^batches\/[^/]+\/(batch\.json|devices\.bin|inventory\.bin|devices\/\d+\/provisioning\.json)$/,
-    /^shards\/[\d-]+\/(devices\.bin|envelopes\.bin|run\.json)$/,
-    /^batches\/[^/]+\/first-boot(\.json|-proof\.cbor)$/,
-    /^shards\/(replaced-\d+\.txt|joint-\d+\.json)$/,
-    /^(audit\/audit\.sqlite|audit\/orders\/[\w-]+\.json|tokens\/[^/]+\.json|profiles\/\d+\.json)$/,
-  ],
-  keys: [
-    /^(audits|keys|directories)\/.+\.(cbor|short)$/,
-    /^(choices|transit)\/.+\.json$/,
-    /^(candidates|created\/\w+)$/,
-  ],
-  device: [
-    /^(bundle|certificate|commitments|company-chain|issuer-chain|shard-map)\.cbor$/,
-    /^(company-change\.txt|head\.json(\.d\/\w+\.json)?|proof\.cbor)$/,
-    /^(ca|certificate|chain|root|twin|twin-crls)\.pem$/,
-    /^(certified|erasure-time|join|latencies|messages|provisioning)\.json$/,
-    /^joint\/(entry\.cbor|owner\.txt|one-time\.keys|(erasure-time|messages|one-time|requests)\.json)$/,
-    /^(joint\/(open-pin|former\/[0-9a-f]+)|shard-master\.txt)$/,
-  ],
-  "coap-gateway": [/^(gateway\.json|issuer-chain\.cbor)$/],
-  explorer: [/^(index|requests)\.sqlite$/],
-  "own-mesh": [/^(chain\.json|chain\/chain\.sqlite|domains\.txt|roots\/[\w-]+\.pem|start\.json)$/],
-};
-const CUSTODIAN = /^custody\/(audit\/\w+\/\w+\.journal|(directories|standby)\/\w+\.cbor|early-orders\.json)$/;
-/** Files under keys that derive from a sealed secret, or that the folder does not have. */
-const ENCRYPTED = /^(shards\/[\d-]+\.pack|shards\.cbor|(joint\/)?retained-keys\.sealed|custody\/labels\/\w+\.\w+)$/;
-
-/** Whether a file of a backup is known to be encrypted, a salt, or public. */
-export function isClassified(role: string, path: string, content: Uint8Array): boolean {
-  const text = Buffer.from(content).toString("latin1");
-  if (SEALED.test(text) || KEYSTORE.test(text) || text.startsWith('{"version":1,"kdf":"scrypt"')) return true;
-  if (path.endsWith(".sealed-for-restore")) return true;
-  return [...(PUBLIC["*"] ?? []), ...(PUBLIC[role] ?? []), CUSTODIAN, ENCRYPTED].some((pattern) => pattern.test(path));
 }

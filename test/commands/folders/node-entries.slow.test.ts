@@ -1,15 +1,12 @@
 /** What the commands of a role do with the files that its compromised ledger node has put into the folder `chain`. */
 import { existsSync, writeFileSync } from "node:fs";
-import { copyFile, mkdir, readFile, readdir, readlink, rm, symlink, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, readFile, readdir, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { sealOf } from "../../../src/base/runtime/passphrase.js";
 import { RESEALED } from "../../../src/base/runtime/resealed.js";
-import { backUp } from "../../../src/commands/folders/backup.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
-import { PASSPHRASE } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
 import { json, passphraseFile } from "./roles.js";
 
@@ -27,14 +24,13 @@ describe("a role whose ledger node has planted files", () => {
   });
   after(removeScratchFolders);
 
-  it("backs up the node's own files, encrypted as before, and neither links nor other files", async () => {
+  it("backs up the node's own files, and neither links nor other files", async () => {
     await symlink(secret, inNode("approval.json"));
     await symlink(data, inNode("loop"));
-    await writeFile(inNode("passphrase"), "would leave the secrets unencrypted");
-    const { leftOut, sealed } = await json(["backup", "--data", data, "--out", join(top, "backup")]);
+    await writeFile(inNode("passphrase"), "planted");
+    const { leftOut } = await json(["backup", "--data", data, "--out", join(top, "backup")]);
     const paths = (leftOut as { path: string }[]).map(({ path }) => path);
     expect(paths).to.have.members(["chain/approval.json", "chain/loop", "chain/passphrase"]);
-    expect(sealed).to.deep.equal(["chain/keys.json"]);
     await json(["restore", join(top, "backup"), "--data", join(top, "restored")]);
     expect(await readdir(join(top, "restored", "chain"))).to.have.members(["keys.json", "node.json"]);
   });
@@ -44,22 +40,6 @@ describe("a role whose ledger node has planted files", () => {
     const { leftOut } = await json(["backup", "--data", data, "--out", join(top, "backup")]);
     expect(leftOut).to.have.length(101).and.deep.include({ path: "...", reason: "9901 more" });
     await json(["restore", join(top, "backup"), "--data", join(top, "restored")]);
-  });
-
-  it("backs up no secret of the role for which the node swaps its own during the backup", async () => {
-    const keys = await readFile(inNode("keys.json"), "utf8");
-    // Without the public key, a backup asks for the passphrase between its copy and the encryption of the secrets.
-    const seal = sealOf(data) as string;
-    await writeFile(seal, JSON.stringify({ ...JSON.parse(await readFile(seal, "utf8")), recipient: undefined }));
-    const passphrase = async (): Promise<string> => {
-      await rm(inNode("keys.json"));
-      await symlink(secret, inNode("keys.json"));
-      return PASSPHRASE;
-    };
-    await backUp(data, join(top, "backup"), false, { passphrase });
-    expect(await readlink(inNode("keys.json"))).to.equal(secret);
-    await json(["restore", join(top, "backup"), "--data", join(top, "restored")]);
-    expect(await readFile(join(top, "restored", "chain", "keys.json"), "utf8")).to.equal(keys);
   });
 
   for (const command of ["backup", "doctor"]) {

@@ -1,5 +1,5 @@
 /** A founding up to the wait for validators. The guide's test continues with real ones. */
-import { copyFile, readFile, readdir, writeFile } from "node:fs/promises";
+import { copyFile, cp, readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { p256 } from "@noble/curves/nist.js";
@@ -21,6 +21,7 @@ import { LOCAL_PARAMETERS } from "../../../src/committee/client/parameters.js";
 import { meshContext } from "../../../src/committee/node/mesh-context.js";
 import { register } from "../../../src/committee/node/office/membership.js";
 import { openKeys, readAccount, readSettings } from "../../../src/daemon/settings.js";
+import { NO_BACKUP_KEYS, RECIPIENT } from "../../backup-key.js";
 import { type TestChain, startChain } from "../../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { answered } from "../../cli/at-terminal.js";
@@ -165,8 +166,37 @@ describe("mesh found and mesh next", () => {
     expect(await readdir(join(top, "other"))).not.to.include("genesis.json");
   });
 
+  it("the founding names the spare key, which the key of its recipient then proposes as the root", async () => {
+    const spare = join(top, "operator", "spare-root");
+    const propose = ["mesh", "root", "replace", "--spare", spare, "--out", join(top, "root.json")];
+    const withoutKey = { ...NO_BACKUP_KEYS, SWARMKEEP_PASSPHRASE: PASSPHRASE };
+    const refused = await swarmkeepInProcess([...propose, "--data", join(top, "operator")], withoutKey);
+    expectSentence(refused, "usage", "identity-missing");
+    await cp(join(top, "operator"), join(top, "copy"), { recursive: true, filter: (path) => !/lock\./.test(path) });
+    const { stdout, stderr } = await run("copy", ...propose);
+    expect(stdout, stderr).to.contain("validator approve");
+  });
+
+  it("the founding spends nothing for a mesh without a spare key, and names the step that makes one", async () => {
+    const bare = (...words: string[]): Promise<Outcome> =>
+      swarmkeepInProcess([...words, "--data", join(top, "bare")], {
+        ...NO_BACKUP_KEYS,
+        SWARMKEEP_PASSPHRASE: PASSPHRASE,
+      });
+    const made = await bare("mesh", "init", "--local", "--seats", "4", "--fast-keystore");
+    expect(made.stdout).to.match(/^spare key +none yet.*mesh root spare --recipient/m);
+    const ledger = ["--rpc", chain.url, "--chain-id", "31337", "--own-node"];
+    const deploy = () => bare("mesh", "deploy", ...ledger, "--member", ...[0, 1, 2, 3].map(memberFile));
+    const refused = await deploy();
+    expectSentence(refused, "usage", "recipient-missing");
+    expect(refused.stderr).to.contain("mesh root spare");
+    expect((await bare("mesh", "root", "spare", "--recipient", RECIPIENT, "--fast-keystore")).code).to.equal(0);
+    expectSentence(await deploy(), "environment", "no-funds");
+  });
+
   it("continues with the signature of a root whose key is elsewhere", async () => {
     await init("offline", "mesh", "init", "--local", "--seats", "4", "--external-root", join(top, "other", "root.pem"));
+    expect(await readdir(join(top, "offline"))).not.to.include("spare-root");
     await setBalance("offline", 50n * ETHER);
     expect((await found("offline")).stderr).to.include("(root-signature-needed)");
     const request = join(top, "offline", "to-sign", "genesis");

@@ -12,6 +12,7 @@ import { restore } from "../../../src/commands/folders/restore.js";
 import { createKey, rotateKey } from "../../../src/custody/client/custody-keys.js";
 import { isSignature } from "../../../src/custody/client/signatures.js";
 import type { KeyRecord } from "../../../src/custody/core/record.js";
+import { TO_RECIPIENT, backupKey } from "../../backup-key.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { unsealedOf } from "../../commands/folders/folder-secrets.js";
 import { expectNoSecret, expectNoSecretInFolder } from "../../secrets.js";
@@ -81,10 +82,10 @@ describe("stolen shares of a key in custody", () => {
     const { owner, other } = world;
     const [restored, file] = [world.server(0), join(await scratchFolder(), "backup")];
     const first = await createKey(owner, "key", world.key());
-    await backUp(restored.folder, file, false);
+    await backUp(restored.folder, file, TO_RECIPIENT);
     const second = await rotateKey(other, "key", await world.approveHandover("key"));
     await restored.stop();
-    await restore(createReadStream(file), restored.folder, { name: file, replace: true });
+    await restore(createReadStream(file), restored.folder, { name: file, key: backupKey, replace: true });
     await restored.start();
 
     const { records } = await owner.custodians.status(world.target(0), first.plan.keyId);

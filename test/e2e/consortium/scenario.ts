@@ -160,9 +160,7 @@ async function join(): Promise<void> {
 
 async function handRootOn(): Promise<void> {
   await north.run("backup --role founder --out ~/founder.backup");
-  await east.run(`restore ${await east.receive(north.file("founder.backup"))} --role founder`, north.passphrase);
-  await writeFile(east.file("passphrase"), east.passphrase, { mode: 0o600 });
-  await east.run("passphrase change --role founder --new-passphrase-file ~/passphrase", north.passphrase);
+  await east.run(`restore ${await east.receive(north.file("founder.backup"))} --role founder`);
   await east.run("mesh root adopt --yes");
   await east.run("mesh root replace --overlap 1h --out ~/root-replacement.json");
   await approve([north, ...lasting], east.file("root-replacement.json"), /SHA-256/);

@@ -63,6 +63,9 @@ import { serve } from "../../ledger/support/serve.js";
 import { runningOverlap } from "../../../src/ca/client/roots/ledger-overlap.js";
 import { expectOverlapMayEnd } from "../../../src/operator/mesh/former-root.js";
 import { readDeadlines } from "../../../src/operator/mesh/mesh-deadlines.js";
+import { LOCAL_PARAMETERS } from "../../../src/committee/client/parameters.js";
+import { createSpare } from "../../../src/operator/roots/spare-folder.js";
+import { TO_RECIPIENT } from "../../backup-key.js";
 
 const YEAR = 365 * 86_400;
 const OWN = { hosts: ["own.test"], names: ["example.test"], shared: ["own.test"], crlUrl: "http://own.test/mesh.crl" };
@@ -430,14 +433,17 @@ describe("the founder of a mesh whose root key is stolen", function () {
   });
 
   it("is warned by doctor while its folder lacks the root key or a spare key", async () => {
-    const [work, { operator: spare }] = [await world.folder(), await world.folder()];
+    const work = await world.folder();
     const { folder, sealer } = work.operator;
     const found = async () =>
       (await checkRootKey(world.ledger, folder.path)).map((one) => `${one.level}: ${one.message}`).join();
     expect(await found()).to.match(/^warning: .*neither the root key/);
     await sealer.write(folder.file("root-key.sealed"), "root CA key", Uint8Array.of(1));
     expect(await found()).to.match(/^warning: .*no record of a spare/);
-    await nameSpare(work, { ...spare, root: await createRoot(spare.folder.path, sealer, "Spare", work.now) });
+    const terms = { rootName: "Spare", parameters: LOCAL_PARAMETERS, now: work.now, cost: LIGHT_KDF };
+    await createSpare(folder.path, TO_RECIPIENT.lock, terms);
+    expect(await found(), "before the root has named it").to.match(/^warning: .*no record of a spare/);
+    await nameSpare(work);
     expect(await found()).to.match(/^ok/);
   });
 

@@ -29,6 +29,7 @@ import { fetchShards, withSeed } from "../../../src/shards/keys/reconstruct.js";
 import { OPENING_INDEX } from "../../../src/shards/keys/retention.js";
 import { openShard } from "../../../src/shards/keys/shard.js";
 import { joinPieces, splitStream, streamLength } from "../../../src/shards/keys/splitting.js";
+import { TO_RECIPIENT, backupKey } from "../../backup-key.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { meshId } from "../../ca/core/fixtures.js";
 import { PASSPHRASE, swarmkeep } from "../../cli/command-line.js";
@@ -287,8 +288,8 @@ describe("stolen secrets of shards and sealing", () => {
   describe("after a restore of the registrar's folder", () => {
     async function backedUp(): Promise<() => Promise<unknown>> {
       const file = join(await scratchFolder(), "backup");
-      await backUp(world.registrar, file, false);
-      return () => restore(createReadStream(file), world.registrar, { name: file, replace: true });
+      await backUp(world.registrar, file, TO_RECIPIENT);
+      return () => restore(createReadStream(file), world.registrar, { name: file, key: backupKey, replace: true });
     }
 
     /** Replaces the folder by its copy from `fleet init --copy-of`. The account is kept, in place of a transfer. */

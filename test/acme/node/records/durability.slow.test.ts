@@ -13,6 +13,7 @@ import { decodeHandoverPage, encodeHandoverPage } from "../../../../src/acme/cor
 import { historyOf, readHistory } from "../../../../src/acme/node/records/account-history.js";
 import { backUp } from "../../../../src/commands/folders/backup.js";
 import { restore } from "../../../../src/commands/folders/restore.js";
+import { TO_RECIPIENT, backupKey } from "../../../backup-key.js";
 import { applierTo, registerFleet, transferFleet } from "../../../ledger/support/events.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
 import { eventually } from "../../../e2e/waiting.js";
@@ -136,10 +137,11 @@ describe("records of ACME accounts", () => {
   describe("of a restored member", () => {
     const folder = (): string => dirname(mesh.at(2).folder);
     const erase = (): Promise<void> => rm(folder(), { recursive: true });
-    const restoreFrom = (name: string) => restore(createReadStream(name), folder(), { name, replace: true });
+    const restoreFrom = (name: string) =>
+      restore(createReadStream(name), folder(), { name, key: backupKey, replace: true });
     const isolate = (): void => void mesh.away.add(1).add(3).add(4);
     async function backUpAs(name: string): Promise<string> {
-      await mesh.restart(2, () => backUp(folder(), join(mesh.folder, name), false));
+      await mesh.restart(2, () => backUp(folder(), join(mesh.folder, name), TO_RECIPIENT));
       return join(mesh.folder, name);
     }
 

@@ -41,6 +41,7 @@ import { madeChain } from "../../../issuer/core/made-chain.js";
 import { type EstWorld, context, estWorld } from "../../../est/node/est-world.js";
 import { type TestMember, callRoute, fourMembers } from "../four-members.js";
 import { openChainStore } from "../../../../src/issuer/node/chain-store.js";
+import { TO_RECIPIENT, backupKey } from "../../../backup-key.js";
 
 export const holder = p256Holder();
 export const { trust, first: root } = await madeChain({ meshId, now: NOW });
@@ -233,14 +234,14 @@ export class RecordMesh {
   }
 
   async backUp(number: number): Promise<void> {
-    await backUp(this.pathOf(number), `${this.pathOf(number)}.backup`, true);
+    await backUp(this.pathOf(number), `${this.pathOf(number)}.backup`, { ...TO_RECIPIENT, withShares: true });
   }
 
   /** Restores a stopped validator, over its folder or after the loss of its disk. */
   async restore(number: number, replace: boolean): Promise<void> {
     const path = this.pathOf(number);
     if (!replace) await rm(path, { recursive: true });
-    await restore(createReadStream(`${path}.backup`), path, { name: "backup", replace });
+    await restore(createReadStream(`${path}.backup`), path, { name: "backup", key: backupKey, replace });
     // The command notes the time of the system's clock.
     await writeAtomically(join(path, "restored.json"), JSON.stringify({ restoredAt: this.world.now }));
   }

@@ -1,0 +1,87 @@
+/** The spare root key of a new mesh, for `mesh init`, `mesh create`, `mesh found` and `mesh root spare`. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+import { bytesToHex } from "@noble/hashes/utils.js";
+
+import type { AgeLock } from "../../base/runtime/age.js";
+import { readIfPresent } from "../../base/runtime/atomic-file.js";
+import { rememberRecipient, rememberedRecipient } from "../../base/runtime/backup-recipient.js";
+import { seconds, systemClock } from "../../base/runtime/clock.js";
+import { fingerprintOf } from "../../base/runtime/mesh-file.js";
+import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
+import type { OperatorFolder, OperatorOptions } from "../../operator/mesh/operator-folder.js";
+import { namedSpareFile, readRootCertificate, successorLifetime } from "../../operator/mesh/root-ca.js";
+import { createSpare, hasUnnamedSpare, spareFolder } from "../../operator/roots/spare-folder.js";
+import type { CommandContext } from "../../terminal/command.js";
+import type { RecipientOption } from "../shared/age-keys.js";
+import { chosenLock, expectOtherPassphrase, recipientMissing } from "../shared/backup-lock.js";
+
+const WHAT = "the spare root key";
+
+/** The answers at a terminal, by command line. `mesh create` asks before it waits, and its step `mesh init` uses them. */
+const answers = new WeakMap<object, AgeLock | undefined>();
+
+/** Returns the key to which a new spare key is encrypted; undefined if there is no recipient and no terminal. */
+export async function spareLock(
+  context: CommandContext,
+  founder: string,
+  options: RecipientOption,
+): Promise<AgeLock | undefined> {
+  if (!answers.has(context.globals)) answers.set(context.globals, await chosenLock(founder, options, WHAT));
+  const lock = answers.get(context.globals);
+  if (lock !== undefined && "passphrase" in lock) expectOtherPassphrase(lock, await context.passphrase(founder));
+  return lock;
+}
+
+/** @param command takes `--recipient` @throws SwarmkeepError `recipient-missing` */
+export async function requiredSpareLock(
+  context: CommandContext,
+  founder: string,
+  options: RecipientOption,
+  command = context.next("mesh root spare"),
+): Promise<AgeLock> {
+  return (await spareLock(context, founder, options)) ?? Promise.reject(recipientMissing(WHAT, command));
+}
+
+/**
+ * Creates a spare key. A folder without a recipient for its backups takes this one.
+ * @returns the new path of the previous spare key's folder
+ */
+export async function makeSpare(
+  operator: OperatorFolder,
+  lock: AgeLock,
+  terms: Partial<OperatorOptions> = {},
+): Promise<string | undefined> {
+  const { path } = operator.folder;
+  const [root, now] = [await readRootCertificate(path), seconds(systemClock) - CLOCK_SKEW_SECONDS];
+  if ("recipients" in lock && (await rememberedRecipient(path)) === undefined)
+    await rememberRecipient(path, lock.recipients[0] as string);
+  return createSpare(path, lock, {
+    // Each key has its own name, since some TLS software finds an issuer by name alone.
+    rootName: `Swarmkeep root after ${bytesToHex(fingerprintOf(root.encoded).subarray(0, 8))}`,
+    parameters: await operator.parameters(),
+    now,
+    ...terms,
+    rootLifetime: terms.rootLifetime ?? successorLifetime(root.notAfter, now),
+  });
+}
+
+/** Gives a mesh that is about to be founded a spare key, unless its root is external. @throws SwarmkeepError `recipient-missing` */
+export async function ensureSpare(context: CommandContext, operator: OperatorFolder): Promise<void> {
+  const { path } = operator.folder;
+  if (operator.root.keptIn === "elsewhere" || hasUnnamedSpare(path) || existsSync(join(path, "mesh.json"))) return;
+  await makeSpare(operator, await requiredSpareLock(context, path, {}));
+}
+
+/** Returns the fingerprint of the spare key that the root has named, or that waits for the founding. */
+export async function spareFingerprintOf(founder: string): Promise<Uint8Array | undefined> {
+  const certificate = hasUnnamedSpare(founder)
+    ? (await readRootCertificate(spareFolder(founder))).encoded
+    : await readIfPresent(namedSpareFile(founder, (await readRootCertificate(founder)).encoded));
+  return certificate && fingerprintOf(certificate);
+}
+
+export function spareLine(fingerprint: Uint8Array): string {
+  return `spare key    SHA-256 ${bytesToHex(fingerprint)}; give this value to the validators' operators`;
+}
