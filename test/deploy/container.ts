@@ -6,6 +6,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
+import { RECIPIENT } from "../backup-key.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 import { guarded } from "../e2e/processes.js";
 import { eventually } from "../e2e/waiting.js";
@@ -27,7 +28,7 @@ export class Container {
   /** Options of systemd-nspawn for the next boot. */
   readonly options: string[];
   /** Variables of all scripts. */
-  readonly variables: Record<string, string> = { PATH, HOME: "/root" };
+  readonly variables: Record<string, string> = { PATH, HOME: "/root", RECIPIENT };
   #group: ControlGroup | undefined;
   #nspawn: ChildProcess | undefined;
   /** The container's systemd, as this machine numbers it. */

@@ -14,6 +14,7 @@ import { NODE_VERSION } from "../../scripts/tooling/packages/downloads.js";
 import { bytesIn, filesIn, readSource } from "../../scripts/tooling/packages/files.js";
 import { packageVersion } from "../../src/base/runtime/version.js";
 import { SoftwareTpm } from "../../src/demo/software-tpm.js";
+import { IDENTITY, RECIPIENT } from "../backup-key.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { eventually } from "../e2e/waiting.js";
 import { TYPESCRIPT, run } from "../tools.js";
@@ -158,9 +159,9 @@ describe("the Debian packages, as built", function () {
     });
 
     it("backs its folder up, restores it, and changes its passphrase", async () => {
-      await plain(`agent backup --out plain.backup
+      await plain(`agent backup --recipient ${RECIPIENT} --out plain.backup
         NAME=restored
-        agent restore plain.backup
+        SWARMKEEP_BACKUP_IDENTITY=${IDENTITY} agent restore plain.backup
         (umask 077; echo "another long passphrase" > new.passphrase)
         agent passphrase change --new-passphrase-file new.passphrase`);
     });

@@ -17,6 +17,7 @@ import { COMMANDS, MACHINES, PAGE_TEXT, type PageCommand, SITES, pageCommand } f
 import { doctorsRemarks, expectNobodyUnreachable, expectSitesWorking } from "./production/checks.js";
 import { expectIssuanceAndRevocation } from "./production/devices.js";
 import { FINGERPRINT, FOUNDERS_FOLDER, Founding, GUESTS, installOn } from "./production/founding.js";
+import { Guide } from "./production/guide.js";
 import { ProductionMesh } from "./production/mesh.js";
 import { packagesOf, roleOf } from "./production/roles.js";
 import { CTRL_C } from "./terminal-session.js";
@@ -103,9 +104,8 @@ describe('the page "Go to production", on clean Debian machines', function () {
   it("shows nobody as unreachable behind the page's firewalls", () =>
     expectNobodyUnreachable(mesh, ["founder", ...GUESTS]));
 
-  it("leaves doctor nothing to remark but the spare root key", async () => {
-    const remarks = await remarksOn(...MACHINES);
-    expect(remarks.join("\n")).to.match(/^founder: root-key: the spare key is still on this machine.*$/);
+  it("leaves doctor nothing to remark", async () => {
+    expect(await remarksOn(...MACHINES)).to.deep.equal([]);
   });
 
   it("has nginx refuse the device after its revocation", () => founding.revokeDevice());
@@ -205,13 +205,13 @@ describe('the page "Go to production", on clean Debian machines', function () {
     });
   }
 
-  it("restores that site's backup with the kept passphrase, sealed to another TPM", async () => {
+  it("restores that site's backup with its key alone, and seals its passphrase to another TPM", async () => {
     const copy = on("copy");
-    await copy.run('rm -r /var/lib/swarmkeep-validator/validator; umask 077; echo "$KEPT" > /run/kept', {
-      KEPT: keptPassphrase,
-    });
-    await seal(copy, "/run/kept");
-    await copy.run("swarmkeep-as validator restore - < /root/validator.backup");
+    mesh.bringBackupKey("copy");
+    await copy.run(`cd; rm -r /var/lib/swarmkeep-validator/validator
+      swarmkeep-as validator restore --identity-file backup.key - < validator.backup`);
+    expect(mesh.read("copy", PASSPHRASE_FILE).trim()).to.equal(keptPassphrase);
+    await seal(copy, PASSPHRASE_FILE);
     const { stdout } = await copy.attempt("swarmkeep-as validator doctor");
     expect(stdout).to.match(/passphrase +it opens the folder/);
     const member = "/var/lib/swarmkeep-validator/validator/member.json";
@@ -245,12 +245,32 @@ describe('the page "Go to production", on clean Debian machines', function () {
     expect(await remarksOn(FIFTH)).to.deep.equal([]);
   });
 
-  it("issues and revokes without a remark of doctor when the root keys are offline", async () => {
-    await on("founder").run(`mv ${/\/var\/lib\/\S+\/spare-root/.exec(PAGE_TEXT)?.[0]} /media`);
+  it("issues and revokes without a remark of doctor when the root key is offline", async () => {
+    await mesh.follow(pageCommand("operator backup"), ["founder"]);
     expect(await remarksOn("founder")).to.deep.equal([]);
     await on("founder").stop();
     await expectIssuanceAndRevocation(mesh, "M-003");
     expect(await remarksOn(...GUESTS, "gateway")).to.deep.equal([]);
+  });
+
+  it("a founder whose disk is gone restores from the backup and its recipient's key alone", async () => {
+    const root = mesh.read("founder", `${FOUNDERS_FOLDER}/root.pem`);
+    mesh.carry("operator.backup", "founder", ["north"]);
+    await mesh.machines.erase("founder");
+    mesh.bringBackupKey("north");
+    await new Guide(mesh, "backups", "Check a backup", { "your computer": ["north"] }).followThrough();
+
+    await mesh.machines.addClean("founder");
+    await installOn(mesh, "founder");
+    mesh.carry("operator.backup", "north", ["founder"]);
+    mesh.bringBackupKey("founder");
+    await new Guide(mesh, "recover", "The founder's folder").followThrough();
+    expect(mesh.read("founder", `${FOUNDERS_FOLDER}/root.pem`)).to.equal(root);
+    // The spare key opens with the same key, and the root key signs for a new one.
+    const asFounder = (words: string): Promise<string> => on("founder").until(`cd; swarmkeep-as operator ${words}`);
+    const spare = `--spare ${FOUNDERS_FOLDER}/spare-root --identity-file backup.key`;
+    expect(JSON.parse(await asFounder(`mesh root replace ${spare} --out -`))).to.be.an("object");
+    expect(await asFounder("mesh root spare")).to.match(/^spare key +SHA-256/m);
   });
 
   it("stops a site's units, and keeps its keys, when its packages are purged", async () => {

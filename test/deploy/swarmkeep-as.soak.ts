@@ -4,6 +4,7 @@
  */
 import { expect } from "chai";
 
+import { IDENTITY } from "../backup-key.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { Container, PACKAGE } from "./container.js";
 import { ASK_DEBUGGER } from "./debugger.js";
@@ -100,10 +101,14 @@ describe("swarmkeep-as, during a founding by invitation", function () {
     });
   }
 
-  it("makes the file of a redirected backup private before the command writes, but not a log", async () => {
-    const script = `cd "$(mktemp -d)"; umask 022; swarmkeep-as validator backup --out - > a; swarmkeep-as validator backup --out x > b; cat a b`;
-    const { stdout, stderr } = await machine.attempt(script, { DOES: "stat -L -c %a /proc/$$/fd/1" });
-    expect(stdout, stderr).to.equal("600\n644\n");
+  it("a restore on a new machine gets root's key file, and installs the backup's passphrase in place of a new one", async () => {
+    const script = `cd "$(mktemp -d)"; echo "# a comment\n${IDENTITY}" > key
+      swarmkeep-as operator restore --identity-file key - < /dev/null`;
+    const DOES = 'echo "$* $SWARMKEEP_BACKUP_IDENTITY"; echo restored > "$SWARMKEEP_PASSPHRASE_FILE"';
+    expect(await machine.run(script, { DOES })).to.equal(`restore - ${IDENTITY}`);
+    const files = "find /etc/swarmkeep /var/lib/swarmkeep-operator -name '*passphrase*' -printf '%p %m %u\\n'";
+    expect(await lines(files)).to.deep.equal(["/etc/swarmkeep/operator.passphrase 400 swarmkeep-operator"]);
+    expect(await machine.run("cat /etc/swarmkeep/operator.passphrase")).to.equal("restored");
   });
 
   it("starts the units of a site that has joined before only when the command has succeeded", async () => {

@@ -9,7 +9,13 @@ import { followAttestation } from "../docs/guides/attestation.js";
 import type { ByHand } from "../docs/guides/follow.js";
 import { followMoreParts } from "../docs/guides/more-parts.js";
 import { ON_FOUNDED_MESH } from "../docs/guides/pages.js";
-import { type Participant, type Participants, accountOf, openParticipants } from "../docs/guides/participants.js";
+import {
+  type Participant,
+  type Participants,
+  accountOf,
+  openParticipants,
+  printedBy,
+} from "../docs/guides/participants.js";
 import type { Typed } from "../docs/guides/terminal.js";
 import { eventually } from "./waiting.js";
 
@@ -84,8 +90,13 @@ function byHand({
       },
       "< handover.json": () =>
         Promise.all(validators.slice(1).map((one) => one.receive(first.workFile("handover.json")))),
-      "restore - < registrar": () => rm(registrar.file("registrar"), { recursive: true }),
-      async "restore - < validator"() {
+      "< registrar.backup": () => rm(registrar.file("registrar"), { recursive: true }),
+      async "< operator.backup"() {
+        // The pages since the founder's backup have certified new keys.
+        await printedBy(founder, "swarmkeep-as operator backup --out - > operator.backup");
+        await rm(founder.file("operator"), { recursive: true });
+      },
+      async "< validator.backup"() {
         await lost.terminal.stopJobs();
         await rm(lost.file("validator"), { recursive: true });
       },

@@ -1,9 +1,10 @@
 /** The administrators' terminals at the machines of a mesh, and the files that they carry between them. */
-import { copyFileSync, readFileSync } from "node:fs";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { IDENTITY } from "../../backup-key.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import type { Step } from "../../docs/guides/steps.js";
 import { eventually } from "../../e2e/waiting.js";
@@ -50,6 +51,11 @@ export class ProductionMesh {
   /** Copies a file to other machines, by default under the same path. */
   carry(path: string, from: string, to: readonly string[], newPath = path): void {
     for (const name of to) if (name !== from) copyFileSync(this.pathOn(from, path), this.pathOn(name, newPath));
+  }
+
+  /** Puts the private key of the backups into root's home folder. */
+  bringBackupKey(name: string): void {
+    writeFileSync(this.pathOn(name, "backup.key"), `${IDENTITY}\n`, { mode: 0o600 });
   }
 
   start(name: string, line: string): TerminalSession {

@@ -134,10 +134,7 @@ describe("a stolen registrar that floods the ledger", function () {
     await mesh.machines.addClean(CLEAN);
     await installOn(mesh, CLEAN);
     mesh.carry("registrar.backup", "registrar", [CLEAN]);
-    writeFileSync(
-      mesh.pathOn(CLEAN, "registrar.passphrase"),
-      mesh.read("registrar", "/etc/swarmkeep/registrar.passphrase"),
-    );
+    mesh.bringBackupKey(CLEAN);
     mesh.variables["ACCOUNT"] = stolenAccount();
 
     const guide = new Guide(mesh, "thefts", "A registrar's key", { "new registrar": [CLEAN] });

@@ -1,6 +1,4 @@
 /** Scenario: a mesh that the newest released packages have founded is upgraded, gets its yearly care, and loses a disk. */
-import { writeFileSync } from "node:fs";
-
 import { expect } from "chai";
 
 import { LASTING_EXPIRY } from "../../../src/base/statements/grant-term.js";
@@ -92,27 +90,34 @@ describe(`the upkeep of a mesh that ${FORMER} has founded`, function () {
   });
 
   it("checks the backups of that version and new ones while the roles run, and leaves nothing behind", async () => {
-    const traces = `find /root /tmp /var/tmp /dev/shm /etc/swarmkeep -xdev | sort
+    const traces = `find /root /tmp /var/tmp /dev/shm /etc/swarmkeep -xdev ! -path '*cache*' | sort
       find /var/lib/swarmkeep-* -maxdepth 2 ! -name 'lock*' ! -name '*.tmp' | sort
       systemctl show -p Id,MainPID 'swarmkeep-*' | sort`;
-    const check = async (): Promise<void> => {
-      const before = await Promise.all(SERVERS.map((name) => mesh.on(name).run(traces)));
-      await new Guide(mesh, "backups", "Check a backup").followThrough();
-      expect(await Promise.all(SERVERS.map((name) => mesh.on(name).run(traces)))).to.deep.equal(before);
-    };
-    await check();
+    const state = () => Promise.all(SERVERS.map((name) => mesh.on(name).run(traces)));
+    mesh.bringBackupKey("north");
+    const before = await state();
+    // A backup of that version needs the passphrase of its machine.
+    for (const [name, role] of SERVERS.map((one) => [one, roleOf(one)] as const))
+      expect(await mesh.on(name).run(`cd; swarmkeep-as ${role} restore --check - < ${role}.backup`)).to.contain(
+        "is good",
+      );
+    expect(await state()).to.deep.equal(before);
+
     await new Guide(mesh, "backups", "Make a backup").followThrough();
-    await check();
-    for (const name of SERVERS)
-      expect(await mesh.on(name).run(`stat -c %a /root/${roleOf(name)}.backup`), name).to.equal("600");
+    mesh.carry("operator.backup", "founder", ["north"]);
+    const withNew = await state();
+    await new Guide(mesh, "backups", "Check a backup", { "your computer": ["north"] }).followThrough();
+    expect(await state()).to.deep.equal(withNew);
   });
 
-  it("fails the check of a backup that is cut short, or has another passphrase", async () => {
-    mesh.carry("validator.backup", "south", ["north"], "south.backup");
-    const sources = { "bad-backup": "head -c 3000 validator.backup", "wrong-passphrase": "cat south.backup" };
-    for (const [error, source] of Object.entries(sources)) {
-      const script = `cd; ${source} | swarmkeep-as validator restore --check - --json 2>&1`;
-      const { code, stdout } = await mesh.on("north").attempt(script);
+  it("fails the check of a backup that is cut short, or whose key is not given", async () => {
+    const scripts = {
+      "bad-backup":
+        "head -c 3000 validator.backup | swarmkeep-as validator restore --check - --identity-file backup.key",
+      "identity-missing": "swarmkeep-as validator restore --check - < validator.backup",
+    };
+    for (const [error, script] of Object.entries(scripts)) {
+      const { code, stdout } = await mesh.on("north").attempt(`cd; ${script} --json 2>&1`);
       expect(stdout).to.contain(`"${error}"`);
       expect(code).not.to.equal(0);
     }
@@ -123,12 +128,11 @@ describe(`the upkeep of a mesh that ${FORMER} has founded`, function () {
     await Device.enrol(mesh, "M-004");
     const before = await statusOn(mesh, "north");
     mesh.carry("validator.backup", LOST, ["founder"]);
-    const passphrase = mesh.read(LOST, "/etc/swarmkeep/validator.passphrase");
     await mesh.machines.erase(LOST);
     await mesh.machines.addClean(LOST);
     await installOn(mesh, LOST);
     mesh.carry("validator.backup", "founder", [LOST]);
-    writeFileSync(mesh.pathOn(LOST, "passphrase.copy"), passphrase, { mode: 0o600 });
+    mesh.bringBackupKey(LOST);
 
     const cast = { "restored site": [LOST], "each other site": OTHER_SITES };
     await new Guide(mesh, "recover", "A data folder", cast).followThrough("systemctl enable");

@@ -8,6 +8,7 @@ import { LOCAL_CHAIN_ID, type LocalNode, startLocalNode } from "../../../src/led
 import { freePorts } from "../../../src/base/net/free-ports.js";
 import { shellWord } from "../../../src/base/statements/shell.js";
 import { fundFromNode } from "../../../src/committee/client/dev-account.js";
+import { IDENTITY } from "../../backup-key.js";
 import { scratchFolder } from "../../base/runtime/scratch.js";
 import { CHAIN } from "../../e2e/harness.js";
 import { forgetPid, watchPid } from "../../e2e/processes.js";
@@ -107,6 +108,7 @@ export async function openParticipants(): Promise<Participants> {
     const [HOME, work] = [await scratchFolder(), await scratchFolder()];
     const terminal = new Terminal(work, { HOME, PATH, SWARMKEEP_PASSPHRASE: randomUUID(), ...variables });
     terminals.push(terminal);
+    await writeFile(join(work, "backup.key"), IDENTITY);
     return {
       terminal,
       file: (...names) => join(HOME, ".swarmkeep", ...names),

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 
 import { shellWord } from "../../../src/base/statements/shell.js";
+import { RECIPIENT } from "../../backup-key.js";
 import { forgetPid, watchPid } from "../../e2e/processes.js";
 
 export interface Typed {
@@ -27,7 +28,7 @@ export class Terminal {
     const inherited = Object.entries(process.env).filter(
       ([name]) => !/^(npm_|NODE|SWARMKEEP_|XDG_)|_proxy$/i.test(name),
     );
-    const env = { ...Object.fromEntries(inherited), ...variables };
+    const env = { ...Object.fromEntries(inherited), RECIPIENT, ...variables };
     // In its own group of processes, which the guard can kill with all jobs.
     this.#shell = spawn("bash", ["--norc", "-o", "pipefail"], {
       cwd,
