@@ -98,7 +98,7 @@ export function expectCsrPermitted(policy: FleetPolicy, what: string): void {
   throw refused(
     "join-method",
     `${what} need the join method csr, which the fleet's policy leaves out`,
-    "A fleet's policy cannot be changed. Put these devices into a new fleet: `swarmkeep fleet register BATCH --csr`.",
+    "A fleet's policy cannot be changed. Put these devices into a new fleet: `swarmkeep fleet register BATCH --allow-csr`.",
   );
 }
 

@@ -80,7 +80,7 @@ describe("a fleet with common names and certificates of a year", () => {
       .to.match(/x509-not-offered/)
       .and.match(/--quota \d/);
     const registered = JSON.parse(
-      await succeed(fleet("register", "first", "--grace=1s", "--csr", "--allow-overlap")),
+      await succeed(fleet("register", "first", "--grace=1s", "--allow-csr", "--allow-overlap")),
     ) as {
       fleet: number;
     };

@@ -100,7 +100,7 @@ describe("devices that make their key at first boot", () => {
     await writeFile(path("root.pem"), pem("CERTIFICATE", mesh.mesh.rootCertificate));
     await (await createRegistrarFolder(path("registrar"), PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
     await writeAccountKeystore(path("registrar", "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
-    await register("lamps", "agent", ["SN-0", "SN-1", "SN-2", "SN-3"], "--csr");
+    await register("lamps", "agent", ["SN-0", "SN-1", "SN-2", "SN-3"], "--allow-csr");
     await done("registrar", "fleet", "code", "lamps", "--all", `--out=${path("codes.csv")}`);
     codes = parse(await readFile(path("codes.csv")), { columns: true });
     for (const { serial, code } of codes) await writeFile(path(serial), `${code}\n`);
@@ -206,7 +206,7 @@ describe("devices that make their key at first boot", () => {
     }
 
     it("certifies no key that only a handshake of the device authorises, while its agent can change keys", async () => {
-      await register("doors", "agent", ["D-1"], "--csr");
+      await register("doors", "agent", ["D-1"], "--allow-csr");
       expect(await substituteKey("doors", "D-1")).to.include("wrong-key");
       expect(await substituteKey("locks", "L-1")).to.include("join-method");
       await done("locks", "device", "renew", "--new-key=p256");

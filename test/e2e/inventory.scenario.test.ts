@@ -85,7 +85,7 @@ describe("a fleet from a spreadsheet", () => {
       `--scope=${SCOPE}`,
       `--lifetime=${LIFETIME}`,
     );
-    await said("fleet", "register", "lamps", "--quota=32", "--csr");
+    await said("fleet", "register", "lamps", "--quota=32", "--allow-csr");
     await untilAllRead();
 
     follower = command(withFolder(["fleet", "follow", "--fleet=1", "--since=0"]));

@@ -241,7 +241,7 @@ export function ownNameCases(given: () => NamedMesh): void {
         "register",
         "first",
         "--quota=8",
-        "--csr",
+        "--allow-csr",
         "--allow-overlap",
       );
       await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());

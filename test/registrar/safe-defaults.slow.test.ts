@@ -110,7 +110,7 @@ describe("a registrar's defaults", () => {
     expect(await codeOf(register(world.session, { batch: first, terms: { csr: true } }))).to.equal("option-conflict");
     const batch = await provisioned({ devices: [{}], firstBoot: "est" });
     const { code, advice } = await errorOf(register(world.session, { batch, fleet }));
-    expect([code, advice.includes("fleet register BATCH --csr")]).to.deep.equal(["join-method", true]);
+    expect([code, advice.includes("fleet register BATCH --allow-csr")]).to.deep.equal(["join-method", true]);
   });
 
   it("the registrar generates no key for a list without keys, unless a join method asks for it", async () => {

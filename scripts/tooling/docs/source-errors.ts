@@ -78,7 +78,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   "bad-replacement": OF_ITS_CAUSE,
   "certificate-foreign":
     "If the founder signed it from another copy of this folder, run `swarmkeep mesh root adopt`. Otherwise the root key is stolen",
-  "clients-locked-out": "Let each client renew its own certificate, or run `swarmkeep fleet tighten`",
+  "clients-locked-out": "Let each client renew its own certificate, or run `swarmkeep fleet tighten --fleet FLEET`",
   "conflicting-option": OF_ITS_CAUSE,
   "inventory-exists": "--replace discards the inventory; devices that the new list lacks lose their labels",
   "key-kept": "Check the network and this device's clock: it needs the validators for a new key by then",

@@ -26,7 +26,7 @@ export async function checkDeliveredKeys(path: string): Promise<Finding[]> {
     }
   }
   if (generated > 0) {
-    const remedy = `Run ${erase()}. Add --include-unenrolled once the other devices' deliveries are copied elsewhere.`;
+    const remedy = `Run ${erase()}. It keeps those of devices that have not enrolled, and names the option for them.`;
     findings.push(warning("device-keys", has(generated, "private"), remedy));
   }
   if (needed > 0) {

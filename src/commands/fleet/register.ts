@@ -68,9 +68,11 @@ function policyOptions(command: Command): Command {
     .option("--maximum-lifetime <time>", "longest lifetime of certificates; by default the --lifetime of the batch")
     .option("--quota <number>", "certificates for each device in each period; by default 4")
     .option("--compact-only", "register the fleet even if its lifetime and quota rule out X.509 certificates")
-    .option(
-      "--csr",
-      "permit enrolment by EST, CoAP or PKCS#10; by default only if the batch has such devices, certificates or pre-shared keys",
+    .addOption(
+      new Option(
+        "--allow-csr",
+        "permit enrolment by EST, CoAP or PKCS#10; by default only if the batch has such devices, certificates or pre-shared keys",
+      ).conflicts("csr"),
     )
     .option(
       "--no-csr",
@@ -88,11 +90,12 @@ interface RegisterOptions {
   readonly quota?: string;
   readonly grace?: string;
   readonly compactOnly?: boolean;
-  readonly csr?: boolean;
+  readonly allowCsr?: boolean;
+  readonly csr: boolean;
 }
 
 async function registerFirst(context: CommandContext, options: RegisterOptions, batch = ""): Promise<void> {
-  const { grant, maximumLifetime, quota, grace, compactOnly, csr, rebase, allowOverlap } = options;
+  const { grant, maximumLifetime, quota, grace, compactOnly, rebase, allowOverlap } = options;
   const terms = {
     scopes: options.scope?.map(checkedScope),
     ...(grant !== undefined && { grant: parseCount(grant, "--grant", U32) }),
@@ -103,7 +106,7 @@ async function registerFirst(context: CommandContext, options: RegisterOptions, 
     ...(grace !== undefined && { graceSeconds: parseDuration(grace, "--grace", { ...LIFETIMES, minimum: 1 }) }),
     allowOverlap,
     compactOnly,
-    csr,
+    csr: options.csr ? options.allowCsr : false,
   };
   await registerAndPrint(context, { batch, terms, rebase });
 }
@@ -151,7 +154,7 @@ function registerAndPrint(context: CommandContext, request: RegisterRequest): Pr
         `X.509        ${x509Problem === null ? "available to its devices" : `not available: ${x509Problem}`}`,
         ...lifetimeLines,
         ...(profile === undefined ? [] : [`profile      ${profile}`]),
-        `EST, CoAP    ${csr ? "permitted" : "not permitted; such devices need a fleet of `fleet register --csr`"}`,
+        `EST, CoAP    ${csr ? "permitted" : "not permitted; such devices need a fleet of `fleet register --allow-csr`"}`,
         `tightened    ${tightened === null ? "unknown: too few validators answer" : tightened ? "yes" : "no: `swarmkeep doctor` has the next step"}`,
         ...uploadLines(context, uploads),
         ...factoryKeyLines(context, request.batch, factoryKeys),
