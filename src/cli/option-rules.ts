@@ -24,6 +24,7 @@ const harmless = (rule: OptionRule): OptionRule => ({ ...rule, isHarmless: true 
 const KEY_POLICY =
   "shares threshold user allow daily deletion-delay hours approvals approver deletion-approvals change-approvals standby silence refresh";
 const NEW_KEY = `${KEY_POLICY} attested only-attested lifetime recovery-to recovery-recipient`;
+const RECOVERY_KEY = without("identity-file", "recovery");
 /** For commands that ask a validator for nothing but the bundle. */
 const ONE_BUNDLE = harmless(beside("validator", "bundle"));
 
@@ -87,10 +88,11 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   "attest policy trial": [harmless(beside("mesh", "from"))],
   "keys create": [beside("attested", "custodian")],
   "keys import": [beside("attested", "custodian")],
-  "keys rotate": [beside(`without custodian customer only-attested ${KEY_POLICY}`, "cancel")],
+  "keys rotate": [beside(`without custodian customer only-attested ${KEY_POLICY}`, "cancel"), RECOVERY_KEY],
+  "keys delete": [RECOVERY_KEY],
   "keys custodians": [harmless({ options: flags("candidates attested only-attested"), beside: [ARGUMENT] })],
   "keys identify": [without("until account-signature", "account")],
-  "keys approve": [harmless({ options: flags("user action"), without: ["--sha256", SECOND_ARGUMENT] })],
+  "keys approve": [harmless({ options: flags("user action"), without: ["--sha256", SECOND_ARGUMENT] }), RECOVERY_KEY],
   "keys run": [
     beside("attested", "custodian"),
     without(`custodians ${NEW_KEY}`, "vault"),

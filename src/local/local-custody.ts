@@ -17,6 +17,7 @@ import type { Progress } from "../terminal/progress.js";
 import { startDaemon } from "./daemon-process.js";
 import { type LocalMesh, type Running } from "./local-mesh.js";
 import { programWords } from "./program-words.js";
+import { provideRecoveryKey } from "./recovery-key.js";
 import type { Workspace } from "./workspace.js";
 
 /** Keys and scripts from earlier versions need five candidates. */
@@ -54,6 +55,7 @@ export async function createCustomer(workspace: Workspace, mesh?: MeshFile): Pro
   const folder = await openDataFolder(customerFolder(workspace), KEYS_ROLE);
   try {
     const { pin, account } = await initialiseKeys(folder, workspace.passphrase, LIGHT_KDF, mesh);
+    await provideRecoveryKey(workspace, folder.path);
     if (mesh !== undefined && account !== undefined) await fundLocally(mesh, account);
     return bytesToHex(pin);
   } finally {
@@ -67,8 +69,11 @@ export async function localCustomer(workspace: Workspace): Promise<Customer> {
   if (isNew) return { pin: await createCustomer(workspace), keys: [], isNew };
   const access = await openAccess(customerFolder(workspace), workspace.passphrase);
   try {
-    const keys = (await access.folder.all()).map(({ name }) => name);
-    return { pin: bytesToHex(access.folder.identity.pin), keys, isNew };
+    const { folder } = access;
+    if (folder.settings.recoveryRecipient === undefined)
+      await folder.alone(() => provideRecoveryKey(workspace, folder.path));
+    const keys = (await folder.all()).map(({ name }) => name);
+    return { pin: bytesToHex(folder.identity.pin), keys, isNew };
   } finally {
     await access.close();
   }

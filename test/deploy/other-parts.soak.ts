@@ -7,6 +7,7 @@ import { writeFileSync } from "node:fs";
 
 import { expect } from "chai";
 
+import { KEEPER } from "../custody/client/keeper.js";
 import { ATTESTED_CUSTODY, MORE_PARTS } from "../docs/guides/pages.js";
 import { eventually } from "../e2e/waiting.js";
 import { run } from "../tools.js";
@@ -103,6 +104,7 @@ describe("the other parts, on the mesh of the packages", function () {
   before(async () => {
     expect((await run("which", ["swtpm"])).code, "swtpm is missing").to.equal(0);
     mesh = await ProductionMesh.create(ALL);
+    mesh.variables["KEEPER"] = KEEPER;
     for (const name of ALL) {
       const machine = await mesh.machines.addClean(name);
       if (!WITH_TPM.includes(name)) continue;

@@ -28,6 +28,7 @@ import { PASSPHRASE, eventually } from "../e2e/waiting.js";
 import type { OpensslCa } from "../operator/company/openssl-ca.js";
 import type { Case } from "./choices.js";
 import { swarmkeep } from "./commands.js";
+import { KEEPER } from "../custody/client/keeper.js";
 
 export const SCOPE = "grp:plant";
 export const GRANT = `--scope ${SCOPE} --indexes 100000 --lifetime 800d`;
@@ -107,7 +108,10 @@ export class Mesh {
     await this.as("founder", `mesh init --local --survive-outage 1m --seats ${SEATS} --fast-keystore`);
     await this.writeParameters("mesh-parameters.json", PARAMETERS);
     await this.as("registrar", `fleet init --fast-keystore ${GRANT}`);
-    const { pin } = await this.as<{ pin: string }>("customer", "keys init --fast-keystore");
+    const { pin } = await this.as<{ pin: string }>(
+      "customer",
+      `keys init --fast-keystore --recovery-recipient ${KEEPER}`,
+    );
     const ports = await freePorts(4 * (SEATS + 1));
     for (let i = 0; i <= SEATS; i++) await this.#initialise(`validator-${i}`, ports.splice(0, 4), pin);
     await this.fund("founder", "registrar", ...this.#reserves.map(({ name }) => name));

@@ -59,6 +59,11 @@ export async function checkedRecipient(text: string): Promise<string> {
   }
 }
 
+/** Returns a new private key, as `age-keygen` writes it. */
+export async function newIdentity(): Promise<string> {
+  return (await library()).generateX25519Identity();
+}
+
 /** Returns the recipient of each private key in a text, whatever else it has. */
 export async function recipientsOfKeysIn(text: string): Promise<string[]> {
   const keys = keysIn(text);

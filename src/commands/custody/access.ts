@@ -2,10 +2,13 @@
 import { openAccess } from "../../custody/client/access.js";
 import type { KeyAccess } from "../../custody/client/custody-keys.js";
 import { KEYS_ROLE } from "../../custody/client/key-folder.js";
-import { MAXIMUM_RECOVERY_BYTES, connectAs, readRecoveryFiles } from "../../custody/client/recovery-files.js";
+import { connectAs, readRecoveryFiles } from "../../custody/client/recovery-files.js";
+import { MAXIMUM_RECOVERY_BYTES } from "../../custody/client/recovery-locks.js";
 import { WholeKey } from "../../custody/client/whole-key/whole-key.js";
 import { type CommandContext, readInput } from "../../terminal/command.js";
 import { learnName } from "../../custody/client/restoring/learning.js";
+import type { IdentityOption } from "../shared/age-keys.js";
+import { keyOfRecoveryFile } from "./recovery-keys.js";
 
 /** Runs a command without the folder's lock, so that it can run alongside the agent and other commands. */
 export async function using(
@@ -44,7 +47,7 @@ export const RECOVERY = [
   "act as the approver in this recovery file; - for standard input",
 ] as const;
 
-export interface RecoveryOptions {
+export interface RecoveryOptions extends IdentityOption {
   readonly recovery?: string;
 }
 
@@ -52,12 +55,14 @@ export interface RecoveryOptions {
 export async function deciding(
   context: CommandContext,
   name: string,
-  { recovery }: RecoveryOptions,
+  options: RecoveryOptions,
   work: (key: WholeKey, access: KeyAccess) => Promise<void>,
 ): Promise<void> {
+  const { recovery } = options;
   await usingKey(context, recovery === undefined ? name : undefined, async (access) => {
     if (recovery === undefined) return work(new WholeKey(access, name), access);
-    const files = await readRecoveryFiles(recovery, await readInput(recovery, MAXIMUM_RECOVERY_BYTES));
+    const content = await readInput(recovery, MAXIMUM_RECOVERY_BYTES);
+    const files = await readRecoveryFiles(recovery, content, keyOfRecoveryFile(options, recovery));
     const custodians = await connectAs(access.folder, name, files.own);
     const asFile = { ...access, custodians };
     await work(new WholeKey(asFile, name, files), asFile).finally(() => custodians.close());

@@ -12,6 +12,7 @@ import type { PendingChange } from "../../custody/client/changes.js";
 import { newestRecord } from "../../custody/client/custody-keys.js";
 import { when } from "../../base/statements/time.js";
 import { action, parseHex, readInput } from "../../terminal/command.js";
+import { identityOption } from "../shared/age-keys.js";
 import { RECOVERY, type RecoveryOptions, deciding } from "./access.js";
 import { changeState, coverage, differences } from "./describe.js";
 
@@ -33,6 +34,7 @@ export function registerApprove(group: Command): void {
     .option("--user <user>", "approve only this user's operation or deletion")
     .addOption(new Option("--action <action>", "approve only a request for this action").choices(ACTIONS))
     .option(...RECOVERY)
+    .addOption(identityOption("that file"))
     .action(
       action<ApproveOptions>(async (context, options, name = "", file) => {
         const content = file === undefined ? undefined : await readInput(file, MAXIMUM_FILE_BYTES);

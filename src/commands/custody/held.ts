@@ -6,11 +6,13 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { action, alignColumns, parseHex, readInput } from "../../terminal/command.js";
 import { releaseId } from "../../custody/client/deleted-keys.js";
 import { checkedName } from "../../custody/client/key-folder.js";
-import { MAXIMUM_RECOVERY_BYTES } from "../../custody/client/recovery-files.js";
+import { MAXIMUM_RECOVERY_BYTES } from "../../custody/client/recovery-locks.js";
 import { addKey, heldKeys, heldRecord, keyOfFile } from "../../custody/client/restoring/held-keys.js";
+import { type IdentityOption, identityOption } from "../shared/age-keys.js";
 import { using } from "./access.js";
 import { describeKey, printKey } from "./describe.js";
 import { type SourceOptions, candidatesOption, parseSources } from "./options.js";
+import { keyOfRecoveryFile } from "./recovery-keys.js";
 
 function withSources(command: Command): Command {
   return command
@@ -63,16 +65,17 @@ export function registerHeld(group: Command): void {
       .command("add")
       .description("add a key of another client that this client may use, or one of its own that its folder lacks")
       .argument("<name>", "name of the key in this folder")
-      .argument("<file>", "its record or a recovery file, - for standard input; or its id in `keys held`"),
+      .argument("<file>", "its record or a recovery file, - for standard input; or its id in `keys held`")
+      .addOption(identityOption("an encrypted recovery file")),
   ).action(
-    action<SourceOptions>(async (context, options, name = "", file = "") => {
+    action<SourceOptions & IdentityOption>(async (context, options, name = "", file = "") => {
       checkedName(name);
       const content = /^0x[0-9a-f]{32}$/.test(file) ? undefined : await readInput(file, MAXIMUM_RECOVERY_BYTES);
       await using(context, async (access) => {
         const key =
           content === undefined
             ? { record: await heldRecord(access, parseHex(file, "the id", 16), await parseSources(options)) }
-            : await keyOfFile(access, content, file).catch((error: unknown) => {
+            : await keyOfFile(access, content, file, keyOfRecoveryFile(options, file)).catch((error: unknown) => {
                 throw error instanceof Refusal ? notARecord(file, error) : error;
               });
         printKey(context, name, await addKey(access, name, key));

@@ -18,6 +18,7 @@ import { changing } from "./access.js";
 import { requirementNote, warnOfIdleAttested } from "./attested-options.js";
 import { printKey, recoveryNote } from "./describe.js";
 import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js";
+import { withRecoveryLock } from "./recovery-keys.js";
 import { type Consent, YES, confirmPermanent } from "../shared/terminal.js";
 
 interface ImportOptions extends NewKeyOptions, Consent {
@@ -73,8 +74,9 @@ export function registerImport(group: Command): void {
           ]);
         }
         await changing(context, async (access) => {
+          const creating = withRecoveryLock(access, { isAttended: true });
           const record = await withCustodians(access, name, { ...settings, kind: used.kind }, (key) =>
-            importKey(access, name, key, used),
+            importKey(creating, name, key, used),
           );
           if (isDeleted) await expectReplaced(access, secret, used.kind, givenUp);
           const copies = file === STANDARD_INPUT ? [] : await copiesOf(file, isDeleted);

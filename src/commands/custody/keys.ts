@@ -9,6 +9,8 @@ import { changeClientSettings } from "../../custody/client/client-settings.js";
 import { notedDeletions, presentKeys } from "../../custody/client/deleted-keys.js";
 import { learnKeys } from "../../custody/client/restoring/learning.js";
 import { KEYS_ROLE, checkedName, initialiseKeys } from "../../custody/client/key-folder.js";
+import { encryptRecoveryFiles } from "../../custody/client/recovery-locks.js";
+import { checkedRecipient } from "../../base/runtime/age.js";
 import { fundLocally } from "../../committee/client/dev-account.js";
 import { openDataFolder } from "../../base/runtime/data-folder.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
@@ -27,6 +29,7 @@ import { registerHeld } from "./held.js";
 import { registerIdentify } from "./identify.js";
 import { registerImport } from "./import.js";
 import { type NewKeyOptions, parseNewKey, withNewKeyOptions } from "./options.js";
+import { withRecoveryLock } from "./recovery-keys.js";
 import { registerRotate } from "./rotate.js";
 import { registerShow } from "./show.js";
 import { registerUse } from "./use.js";
@@ -44,6 +47,7 @@ const COORDINATORS = { client: "client", custodian: "custodian" } as const;
 interface InitOptions {
   readonly mesh?: string;
   readonly coordinator?: string;
+  readonly recoveryRecipient?: string;
 }
 
 export function register(group: Command): void {
@@ -52,10 +56,16 @@ export function register(group: Command): void {
     .description("create this client's own key, by which custodians know it; a second run keeps it")
     .option("--mesh <file>", "mesh file of the ledger that lists the versions of keys")
     .option("--coordinator <party>", "who coordinates operations: this `client` (default), or a `custodian` in turn")
+    .option(
+      "--recovery-recipient <recipient>",
+      "encrypt the recovery files in this folder to this age recipient (age1...): those of new keys, and plain ones",
+    )
     .addOption(fastKeystore())
     .action(
       action<KeystoreOptions & InitOptions>(async (context, options) => {
         const coordinator = options.coordinator && choose(COORDINATORS, options.coordinator, "--coordinator");
+        const given = options.recoveryRecipient;
+        const recoveryRecipient = given === undefined ? undefined : await checkedRecipient(given);
         const mesh = options.mesh === undefined ? undefined : await readMeshFile(options.mesh);
         const path = context.dataFolder(KEYS_ROLE);
         const passphrase = await context.passphrase(path);
@@ -63,9 +73,11 @@ export function register(group: Command): void {
         try {
           const { pin, account } = await initialiseKeys(folder, passphrase, keystoreCost(options), mesh);
           if (coordinator) await changeClientSettings(folder.path, { coordinator });
+          if (recoveryRecipient) await changeClientSettings(folder.path, { recoveryRecipient });
+          const encrypted = recoveryRecipient ? await encryptRecoveryFiles(folder.path, recoveryRecipient) : [];
           const isFunded = mesh !== undefined && account !== undefined && (await fundLocally(mesh, account));
           context.print(
-            { folder: folder.path, pin: toHex0x(pin), account },
+            { folder: folder.path, pin: toHex0x(pin), account, ...(recoveryRecipient && { encrypted }) },
             [
               `pin          ${toHex0x(pin)}`,
               ...(account === undefined
@@ -73,6 +85,7 @@ export function register(group: Command): void {
                 : [
                     `account      ${account}; ${isFunded ? "funded" : "fund it"}: it pays for new versions of keys on the ledger`,
                   ]),
+              ...encrypted.map((file) => `encrypted    ${file}`),
               `next         the operator of each custodian: swarmkeep custodian init ... --customer ${toHex0x(pin)}`,
             ].join("\n"),
           );
@@ -100,7 +113,8 @@ export function register(group: Command): void {
         ...(await parseNewKey(context, options)),
       };
       await changing(context, async (access) => {
-        const record = await withCustodians(access, name, settings, (key) => createKey(access, name, key));
+        const creating = withRecoveryLock(access, { isAttended: true });
+        const record = await withCustodians(access, name, settings, (key) => createKey(creating, name, key));
         const isChosen = typeof settings.custodians === "number";
         if (options.attested) warnOfIdleAttested(context, options, (await access.folder.readChoice(name))?.candidates);
         printKey(context, name, record, {

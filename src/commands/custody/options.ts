@@ -121,7 +121,7 @@ export function withNewKeyOptions(command: Command): Command {
     )
     .option(
       ONLY_ATTESTED,
-      "give shares only to custodians on machines of this fleet that pass this policy; needs a standby",
+      "give shares only to custodians on machines of this fleet that pass this policy; needs a standby, and does not prove separate machines",
     )
     .option("--shares <number>", "shares in all, divided among the custodians by trust (default: one for each)")
     .option(
@@ -132,10 +132,10 @@ export function withNewKeyOptions(command: Command): Command {
     .option("--allow <operation...>", `what the key may sign: ${Object.keys(OPERATIONS).join(", ")}`, ["any"])
     .option("--daily <number>", "operations a day that each share takes part in; 0 for no limit", "0")
     .option("--lifetime <time>", "time after which the key does nothing (default: no end)")
-    .option("--recovery-to <folder...>", "a folder for each recovery file (default: recovery in the data folder)")
+    .option("--recovery-to <folder...>", "a folder for each recovery file (default: encrypted, in the data folder)")
     .option(
       "--recovery-recipient <recipient...>",
-      "encrypt the recovery files with age: a recipient for each, or one for all",
+      "encrypt the recovery files with age: a recipient for each, or one for all (default: that of `keys init`)",
     )
     .option(
       "--deletion-delay <time>",

@@ -11,6 +11,7 @@ import { mandateParts, parseCustodian } from "../../custody/client/new-key.js";
 import { newRecoveryFile } from "../../custody/client/recovery-files.js";
 import { when } from "../../base/statements/time.js";
 import { action, parseHex, warnAfterSuccess } from "../../terminal/command.js";
+import { identityOption } from "../shared/age-keys.js";
 import { RECOVERY, type RecoveryOptions, deciding, usingKey } from "./access.js";
 import { ONLY_ATTESTED, parseRequirement, requirementNote } from "./attested-options.js";
 import { changeState, coverage, printKey } from "./describe.js";
@@ -56,6 +57,7 @@ export function registerRotate(group: Command): void {
   )
     .option("--cancel", "cancel the changes that were requested")
     .option(...RECOVERY)
+    .addOption(identityOption("that file"))
     .action(
       action<RotateOptions>(async (context, options, name = "") => {
         const onlyAttested =
@@ -104,6 +106,7 @@ export function registerRotate(group: Command): void {
     .option("--cancel", "keep the key")
     .option(...YES)
     .option(...RECOVERY)
+    .addOption(identityOption("that file"))
     .action(
       action<RecoveryOptions & Consent & { readonly cancel?: boolean }>(async (context, options, name = "") => {
         if (options.cancel !== true) {

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { withCustodians } from "../../custody/client/choosing.js";
 import { type KeyAccess, createKey } from "../../custody/client/custody-keys.js";
 import { newKeyOf } from "../../custody/client/new-key.js";
+import { recoveryLocks } from "../../custody/client/recovery-locks.js";
 import { type KeyMaker, TransitKeys } from "../../custody/vault/keys.js";
 import { DEFAULT_MOUNT, mountProblem } from "../../custody/vault/mounts.js";
 import { SCHEMES } from "../../custody/vault/schemes.js";
@@ -16,6 +17,7 @@ import { parseCount } from "../../base/runtime/option-values.js";
 import { type CommandContext, warningsOf } from "../../terminal/command.js";
 import { idleAttested } from "./attested-options.js";
 import { type NewKeyOptions, parseNewKey, parseSources, withNewKeyOptions } from "./options.js";
+import { withRecoveryLock } from "./recovery-keys.js";
 
 const TOKENS = "vault-tokens";
 
@@ -68,9 +70,10 @@ export async function serveTransit(
     : { host: "127.0.0.1", port: parseCount(options.vault, "--vault", 65_535) };
   const [tls, mounts] = [tlsOf(options, host), mountsOf(options)];
   const tokens = `${access.folder.path}/${TOKENS}`;
+  const creating = withRecoveryLock(access, { isAttended: false });
   const keys = new TransitKeys(
-    access,
-    await keyMaker(context, options, access),
+    creating,
+    await keyMaker(context, options, creating),
     undefined,
     await parseSources(options),
   );
@@ -117,7 +120,14 @@ async function keyMaker(
   const idle = idleAttested(options);
   if (idle !== undefined) warningsOf(context)(idle);
   // Validate the custodians at start-up, instead of failing the first request that creates a key.
-  if (typeof custodians !== "number") newKeyOf({ ...first, custodians }, access.folder.identity.pin);
+  const named = typeof custodians === "number" ? [] : custodians;
+  const { policy } = newKeyOf({ ...first, custodians: named }, access.folder.identity.pin);
+  const choice = { folders: first.recoveryTo, recipients: first.recoveryRecipients, fallback: access.recoveryLock };
+  // Only warn: the existing keys have to be served, even if no new one can be created.
+  await recoveryLocks(access.folder, policy, choice).catch((error: unknown) => {
+    if (!(error instanceof SwarmkeepError)) throw error;
+    warningsOf(context)(error);
+  });
   return async (name, kind) => {
     // Parsed again for each key: its lifetime begins now, and the file of candidates may have changed.
     const { operations, ...settings } = await parseNewKey(context, options);

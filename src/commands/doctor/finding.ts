@@ -26,6 +26,7 @@ export type Check =
   | "device-keys"
   | "root-key"
   | "recovery"
+  | "recovery-files"
   | "deadline"
   | "time-left"
   | "certificate";

@@ -68,11 +68,16 @@ export async function checkRole({ path, role }: Examined): Promise<readonly Find
   if (role === "registrar") findings.push(...(await attempt("device-keys", () => checkRegistrar(path))));
   if (role === "registrar") findings.push(...(await attempt("disk", () => checkAudit(path))));
   if (role === "keys") findings.push(...(await attempt("files", () => checkCustodians(path))));
+  if (role === "keys") findings.push(...(await attempt("recovery-files", () => checkRecovery(path))));
   return findings;
 }
 
 async function checkRegistrar(path: string): Promise<Finding[]> {
   return (await loaded("doctor", () => import("./delivered-keys.js"))).checkDeliveredKeys(path);
+}
+
+async function checkRecovery(path: string): Promise<Finding> {
+  return (await loaded("doctor", () => import("./plain-recovery.js"))).checkRecoveryFiles(path);
 }
 
 async function checkAudit(path: string): Promise<Finding[]> {

@@ -1,6 +1,6 @@
 /**
- * Client settings, stored in `client.json`: the identity that the client presents to custodians, and whether the client
- * or a custodian coordinates operations.
+ * Client settings, stored in `client.json`: the identity that the client presents to custodians, whether the client
+ * or a custodian coordinates operations, and who can open its recovery files.
  */
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { existsSync, readFileSync, statSync } from "node:fs";
@@ -32,6 +32,8 @@ export interface ClientSettings {
   readonly account?: AccountGrant | undefined;
   /** Who coordinates operations: `client` by default. */
   readonly coordinator?: "client" | "custodian" | undefined;
+  /** The age recipient of recovery files that are written to the client's folder. */
+  readonly recoveryRecipient?: string | undefined;
 }
 
 export interface AccountGrant {
@@ -57,6 +59,7 @@ const SETTINGS = v.looseObject({
   device: v.optional(v.string()),
   account: v.optional(v.looseObject({ address: HEX, until: v.count, signature: HEX })),
   coordinator: v.optional(v.oneOf(["client", "custodian"])),
+  recoveryRecipient: v.optional(v.string()),
 });
 
 /**

@@ -37,6 +37,7 @@ import { isOutdated, storeSuccessor } from "./following.js";
 import { deleteGivenUp, isGivenUp } from "./given-up.js";
 import type { KeyFolder, StoredKey } from "./key-folder.js";
 import { type RecoveryFile, forgetAttempt, withRecovery, writeRecoveryFile } from "./recovery-files.js";
+import type { RecoveryChoice } from "./recovery-locks.js";
 import { readRequirement, writeRequirement } from "./requirement-files.js";
 import { idForName } from "./restoring/labels.js";
 import { completePending } from "./pending-versions.js";
@@ -49,6 +50,8 @@ export interface KeyAccess {
   readonly custodians: CustodianClient;
   /** Undefined if the client has no mesh whose ledger lists its keys. */
   readonly directory?: Pick<DirectoryClient, "list" | "isFinal" | "reader" | "anchor" | "epoch">;
+  /** Returns the lock for recovery files for which neither the key nor the client names one. */
+  readonly recoveryLock?: RecoveryChoice["fallback"];
 }
 
 export interface NewKey {
@@ -144,6 +147,7 @@ export async function firstPlan(
     const { policy, files } = await withRecovery(access.folder, name, plan.policy, {
       folders,
       recipients,
+      fallback: access.recoveryLock,
       kept,
       isGivenUp: (record) => isGivenUp(access.custodians, record),
     });
@@ -151,7 +155,7 @@ export async function firstPlan(
     return { plan: { ...plan, policy }, files };
   };
   const { pending } = (await access.folder.find(name)) ?? {};
-  const isResumable = pending?.receipts !== undefined || (key.imported !== undefined && recipients === undefined);
+  const isResumable = pending?.receipts !== undefined || key.imported !== undefined;
   if (pending === undefined || !mayContinue || !isResumable) return withFiles();
   const continued = await withFiles(pending.record.plan.policy.approvers);
   return isSameKey(pending.record.plan, continued.plan) ? continued : withFiles();

@@ -21,16 +21,11 @@ export async function formerCreationTime(
 
 /**
  * Returns whether an unencrypted recovery file belongs to the unfinished key `begun`. Versions before 0.4.0 wrote no
- * notes for such files, so they are recognised by location or key id.
+ * notes for such files, so they are recognised by key id.
  * @param written the record in the file
  */
-export function isBegunWithoutNote(
-  written: KeyRecord | undefined,
-  begun: KeyRecord | undefined,
-  isInKeyFolder: boolean,
-): boolean {
-  if (written === undefined) return isInKeyFolder;
-  return begun !== undefined && equalBytes(begun.plan.keyId, written.plan.keyId);
+export function isBegunWithoutNote(written: KeyRecord | undefined, begun: KeyRecord | undefined): boolean {
+  return written !== undefined && begun !== undefined && equalBytes(begun.plan.keyId, written.plan.keyId);
 }
 
 /**
@@ -42,7 +37,7 @@ export async function separateMacFile<File extends { readonly record?: KeyRecord
   own: File,
   read: (path: string) => Promise<File>,
 ): Promise<File | undefined> {
-  const beside = path.replace(/\.[0-9]+\.recovery$/, "@mac$&");
+  const beside = path.replace(/\.[0-9]+\.recovery(\.age)?$/, "@mac$&");
   const isThere = beside !== path && (await stat(beside).catch(() => undefined)) !== undefined;
   const file = isThere ? await read(beside) : undefined;
   const [main, codes] = [own.record?.plan, file?.record?.plan];

@@ -6,7 +6,7 @@
  * tls.sealed        the client's TLS key, whose pin custodians know
  * keys/<name>.cbor  the record of a key, and what is left to do for it
  * created/<id>      when a key was created, in seconds since 1970
- * client.json       the client's identity as a user, and who coordinates operations (client-settings.ts)
+ * client.json       the client's identity as a user, who coordinates operations, the recipient of recovery files
  * mesh.json         the mesh whose ledger lists the records, if there is one
  * account.sealed    the account that pays for updates of the key directory
  * directories/      cached copies of customers' key directories
@@ -18,7 +18,7 @@
  * replaced/<id>     custodians that the others have replaced (replacements.ts)
  * inferred/         versions of transit keys that may be a thief's (whole-key/inferred.ts)
  * other-stanzas     digests of age stanzas that are for other keys (../age/other-stanzas.ts)
- * recovery/         recovery files of new keys, until the user has moved them away (recovery-files.ts)
+ * recovery/         encrypted recovery files of new keys (recovery-files.ts)
  * recovery-notes/   digests by which a repeated creation recognises the recovery files that it wrote
  * ```
  *
@@ -308,6 +308,10 @@ export function trustFile(path: string): string {
   return join(path, FILE.trust);
 }
 
+export function recoveryFolder(path: string): string {
+  return join(path, FILE.recovery);
+}
+
 /** Runs work with the folder's lock. */
 export type Turn = <T>(work: () => Promise<T>) => Promise<T>;
 
@@ -354,7 +358,7 @@ export class KeyFolder {
 
   /** Default folder for recovery files. */
   get recovery(): string {
-    return join(this.path, FILE.recovery);
+    return recoveryFolder(this.path);
   }
 
   /**

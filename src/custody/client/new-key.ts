@@ -55,9 +55,15 @@ export interface KeySettings {
    * has one more than it needs.
    */
   readonly approvers?: readonly Uint8Array[];
-  /** Folders for the recovery files, one for each; `recovery` in the client's folder by default. */
+  /**
+   * Folders for the recovery files, one for each. Further files go to `recovery` in the client's folder, which takes only
+   * encrypted ones: without a recipient, the creation fails with `recovery-unprotected`.
+   */
   readonly recoveryTo?: readonly string[];
-  /** Age recipients (`age1...`) to which the recovery files are encrypted: one for each, or one for all. */
+  /**
+   * Age recipients (`age1...`) to which the recovery files are encrypted: one for each, or one for all. For files in the
+   * client's folder, the default is that of `swarmkeep keys init --recovery-recipient`.
+   */
   readonly recoveryRecipients?: readonly string[];
   /** Number of approvals that a deletion needs besides this client's; one by default. */
   readonly deletionApprovals?: number;

@@ -1,7 +1,7 @@
 /**
  * Recovery files act as approvers of a key without needing a client. Each contains the key's record and a private key
  * that can approve and cancel requests, but cannot use the custody key. The files are given to other people and must
- * survive the loss of the client's passphrase, so they are either unencrypted or encrypted to their keeper with age.
+ * survive the loss of the client's passphrase, so they are encrypted with age, if at all (recovery-locks.ts).
  */
 import { rm, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
@@ -11,7 +11,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { toHex0x } from "../../base/encoding/hex.js";
 import * as v from "../../base/encoding/schema.js";
-import { approversOf, isAmong, missingApprovers } from "../core/approval.js";
+import { approversOf, isAmong } from "../core/approval.js";
 import { type AttestationRequirement, requirementText } from "../core/attested.js";
 import type { KeyPolicy } from "../core/policy.js";
 import { type KeyRecord, encodeRecord } from "../core/record.js";
@@ -25,17 +25,24 @@ import {
 } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { RECOVERY_STANZA, keepPrevious } from "../../base/runtime/key-material.js";
-import { type AgeLock, ageEncrypt, ageFormOf, checkedRecipient } from "../../base/runtime/age.js";
+import {
+  type AgeKey,
+  type AgeKeySource,
+  type AgeLock,
+  ageDecrypt,
+  ageEncrypt,
+  ageFormOf,
+  checkedRecipient,
+} from "../../base/runtime/age.js";
 import { isBegunWithoutNote, separateMacFile } from "./early-files.js";
 import { CustodianClient } from "./custodian-client.js";
 import { exportedRecord } from "./exported-keys.js";
 import type { KeyFolder } from "./key-folder.js";
+import { ENCRYPTED, MAXIMUM_RECOVERY_BYTES, type RecoveryChoice, recoveryLocks } from "./recovery-locks.js";
 import { adoptRequirement, requirementIn } from "./requirement-files.js";
 import { targetsOf } from "../core/address.js";
 
 const FORMAT = "swarmkeep recovery 1";
-export const MAXIMUM_RECOVERY_BYTES = 65_536;
-const ENCRYPTED = ".age";
 const NOTES = "recovery-notes";
 
 export interface RecoveryFile {
@@ -65,11 +72,7 @@ export interface RecoveryFile {
   readonly earlier?: { readonly identity?: TlsIdentity };
 }
 
-export interface RecoveryFileOptions {
-  /** A folder for each file; further files are in the client's folder. */
-  readonly folders?: readonly string[] | undefined;
-  /** An age recipient for each file, or one for all. */
-  readonly recipients?: readonly string[] | undefined;
+export interface RecoveryFileOptions extends RecoveryChoice {
   /** When an interrupted attempt is resumed: its approvers, whose files are reused. */
   readonly kept?: readonly Uint8Array[] | undefined;
   /**
@@ -91,21 +94,26 @@ const RECOVERY = v.object({
   onlyAttested: v.optional(v.converted("a fleet and a policy", (text) => requirementIn(String(text)))),
 });
 
+/** Opens encrypted recovery files. */
+export type RecoveryKey = AgeKey | AgeKeySource;
+
 /**
- * Reads and parses an unencrypted recovery file.
+ * Reads and parses a recovery file.
  * @param given the file's content, if already read; it is zeroed afterwards
- * @throws SwarmkeepError `bad-recovery-file`, `recovery-encrypted`, and file system errors
+ * @throws SwarmkeepError `bad-recovery-file`, `recovery-encrypted`, and errors of `ageDecrypt` and the file system
  */
-export async function readRecoveryFile(path: string, given?: Uint8Array): Promise<RecoveryFile> {
-  const content = given ?? (await readLimited(path, MAXIMUM_RECOVERY_BYTES));
+export async function readRecoveryFile(path: string, given?: Uint8Array, ageKey?: RecoveryKey): Promise<RecoveryFile> {
+  let content = given ?? (await readLimited(path, MAXIMUM_RECOVERY_BYTES));
   if (ageFormOf(content) !== undefined) {
-    throw new SwarmkeepError(`the recovery file ${path} is encrypted`, {
-      kind: "usage",
-      code: "recovery-encrypted",
-      advice:
-        "Pass it through age, with - in place of the file: age -d -i IDENTITY FILE | swarmkeep keys ... --recovery -",
-      details: { path },
-    });
+    if (ageKey === undefined) {
+      throw new SwarmkeepError(`the recovery file ${path} is encrypted`, {
+        kind: "usage",
+        code: "recovery-encrypted",
+        advice: "Decrypt it with age first, or give it to `swarmkeep keys add` with --identity-file.",
+        details: { path },
+      });
+    }
+    content = await ageDecrypt(content, ageKey, `the recovery file ${path}`);
   }
   const damaged: v.Refuse = (problem) =>
     new SwarmkeepError(`${path} is not a valid recovery file: ${problem}`, {
@@ -187,13 +195,13 @@ export async function newRecoveryFile(
   recipient?: string,
   requirement?: AttestationRequirement,
 ): Promise<RecoveryFile> {
-  const file = { ...(await drawnFile(path, recipient)), record, requirement };
+  const lock = recipient === undefined ? undefined : { recipients: [await checkedRecipient(recipient)] };
+  const file = { ...(await drawnFile(path, lock)), record, requirement };
   await writeRecoveryFile(file);
   return file;
 }
 
-async function drawnFile(path: string, recipient: string | undefined): Promise<RecoveryFile> {
-  const lock = recipient === undefined ? undefined : { recipients: [await checkedRecipient(recipient)] };
+async function drawnFile(path: string, lock: AgeLock | undefined): Promise<RecoveryFile> {
   const key = await generateTlsKey();
   return { path, identity: await tlsIdentity(key).finally(() => key.fill(0)), record: undefined, lock };
 }
@@ -210,50 +218,52 @@ function pathOf(folder: KeyFolder, name: string, i: number, folders: readonly st
  * Adds recovery files as approvers until a new key has enough. Files of an interrupted attempt are reused if that
  * attempt is resumed or had not generated a key yet. Any other existing file is an error. Encrypted files are written
  * only once the key's record exists.
- * @throws SwarmkeepError `recovery-recipients`, `recovery-exists`, `no-recovery-folder`, `bad-recovery-file`, and file
- *   system errors
+ * @throws SwarmkeepError `recovery-exists`, `no-recovery-folder`, `bad-recovery-file`, and errors of `recoveryLocks`
+ *   and the file system
  */
 export async function withRecovery(
   folder: KeyFolder,
   name: string,
   policy: KeyPolicy,
-  { folders = [], recipients = [], kept, isGivenUp }: RecoveryFileOptions,
+  { kept, isGivenUp, ...choice }: RecoveryFileOptions,
 ): Promise<{ readonly policy: KeyPolicy; readonly files: readonly RecoveryFile[] }> {
-  const customer = folder.identity.pin;
-  const count = missingApprovers({ customer, policy });
-  expectRecipients(recipients.length, count);
+  const { folders = [] } = choice;
+  const locks = await recoveryLocks(folder, policy, choice);
   const begun = (await folder.find(name))?.pending?.record;
   const files: RecoveryFile[] = [];
   const approvers = [...(policy.approvers ?? [])];
-  for (let i = 0; i < count; i++) {
-    const recipient = recipients[i] ?? recipients[0];
-    const path = pathOf(folder, name, i, folders) + (recipient === undefined ? "" : ENCRYPTED);
+  for (const [i, lock] of locks.entries()) {
+    const path = pathOf(folder, name, i, folders) + (lock === undefined ? "" : ENCRYPTED);
     await (folders[i] === undefined ? makeFolder(dirname(path)) : expectFolder(dirname(path)));
-    const note = { path: notePathOf(folder, name, i), recipient: recipient ?? "" };
+    const note = {
+      path: notePathOf(folder, name, i),
+      recipient: lock && "recipients" in lock ? lock.recipients.join() : "",
+    };
     const replaces = await digestAt(path);
     const [digest, pin, notedRecipient, previous] = new TextDecoder().decode(await readIfPresent(note.path)).split(" ");
     const isNoted = replaces === digest || replaces === previous;
     const keptPin = kept?.[approvers.length];
     let file: RecoveryFile;
     if (replaces === undefined) {
-      file = { ...(await drawnFile(path, recipient)), note };
-      if (recipient === undefined) file = { ...file, replaces: await writeRecoveryFile(file) };
-    } else if (recipient === undefined) {
+      file = { ...(await drawnFile(path, lock)), note };
+      if (lock === undefined) file = { ...file, replaces: await writeRecoveryFile(file) };
+    } else if (lock === undefined) {
       file = { ...(await readRecoveryFile(path)), note, replaces };
-      const isBegun = isBegunWithoutNote(file.record, begun, folders[i] === undefined);
+      const isBegun = isBegunWithoutNote(file.record, begun);
       if (!(isNoted || isBegun) || (file.record && !(await isGivenUp(file.record)))) throw recoveryExists(path);
       if (file.record !== undefined && !(keptPin && equalBytes(keptPin, file.identity.pin))) {
         // Generate a new private key, so that the file that is moved aside cannot approve anything for the new key.
-        file = { ...(await drawnFile(path, recipient)), note, replaces, earlier: { identity: file.identity } };
+        file = { ...(await drawnFile(path, lock)), note, replaces, earlier: { identity: file.identity } };
       }
     } else {
       if (begun === undefined || !isNoted) throw recoveryExists(path);
-      if (keptPin !== undefined && toHex0x(keptPin) === pin && recipient === notedRecipient && replaces === digest) {
+      const isKept = keptPin !== undefined && toHex0x(keptPin) === pin && replaces === digest;
+      if (isKept && note.recipient === notedRecipient && (await hasPassphraseOf(lock, path))) {
         approvers.push(keptPin);
         continue;
       }
       if (!(await isGivenUp(begun))) throw recoveryExists(path);
-      file = { ...(await drawnFile(path, recipient)), note, replaces, earlier: {} };
+      file = { ...(await drawnFile(path, lock)), note, replaces, earlier: {} };
     }
     files.push(file);
     approvers.push(file.identity.pin);
@@ -261,17 +271,10 @@ export async function withRecovery(
   return { policy: { ...policy, approvers }, files };
 }
 
-/**
- * Checks that recipients match files, so that nobody is named as a recipient without getting a file.
- * @throws SwarmkeepError `recovery-recipients`
- */
-function expectRecipients(given: number, files: number): void {
-  if (given === 0 || given === files || (given === 1 && files > 0)) return;
-  throw new SwarmkeepError(`the key gets ${files} recovery files, and ${given} recipients are given`, {
-    kind: "usage",
-    code: "recovery-recipients",
-    advice: "Give --recovery-recipient one for each file, or one for all.",
-  });
+/** Whether the lock's passphrase, if it has one, opens a file. A repeated command may have been given another one. */
+async function hasPassphraseOf(lock: AgeLock, path: string): Promise<boolean> {
+  if (!("passphrase" in lock)) return true;
+  return (await readRecoveryFile(path, undefined, lock).catch(() => undefined)) !== undefined;
 }
 
 /**
@@ -354,9 +357,13 @@ export interface RecoveryFiles {
  * Reads a file such as `orders.1.recovery`, and that of its MAC key if there is one.
  * @throws SwarmkeepError from `readRecoveryFile`
  */
-export async function readRecoveryFiles(path: string, content?: Uint8Array): Promise<RecoveryFiles> {
-  const own = await readRecoveryFile(path, content);
-  return { own, ofCodes: await separateMacFile(path, own, readRecoveryFile) };
+export async function readRecoveryFiles(
+  path: string,
+  content?: Uint8Array,
+  ageKey?: RecoveryKey,
+): Promise<RecoveryFiles> {
+  const own = await readRecoveryFile(path, content, ageKey);
+  return { own, ofCodes: await separateMacFile(path, own, (beside) => readRecoveryFile(beside, undefined, ageKey)) };
 }
 
 async function isInFolder(folder: KeyFolder, known: KeyRecord | undefined): Promise<boolean> {

@@ -9,6 +9,7 @@ import { type CustodianServer, startCustodians } from "../../custody/client/cust
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { expectSentence } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { KEEPER } from "../../custody/client/keeper.js";
 
 describe("swarmkeep keys explain", () => {
   let folder: string;
@@ -25,7 +26,7 @@ describe("swarmkeep keys explain", () => {
 
   before(async () => {
     folder = await scratchFolder();
-    const { pin } = await json("init", "--fast-keystore");
+    const { pin } = await json("init", "--fast-keystore", "--recovery-recipient", KEEPER);
     servers = await startCustodians(folder, 4, [String(pin).slice(2)]);
     file = join(folder, "candidates.txt");
     const line = ({ identity, endpoint }: CustodianServer, i: number): string =>

@@ -16,6 +16,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { run, withTool } from "../../tools.js";
 import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { KEEPER, KEEPER_IDENTITY } from "../../custody/client/keeper.js";
 
 describe("swarmkeep keys import", () => {
   let folder: string;
@@ -36,7 +37,7 @@ describe("swarmkeep keys import", () => {
 
   before(async () => {
     folder = await scratchFolder();
-    const { pin } = await json("init", "--fast-keystore");
+    const { pin } = await json("init", "--fast-keystore", "--recovery-recipient", KEEPER);
     servers = await startCustodians(folder, 3, [String(pin).slice(2)]);
     custodians = servers.map(({ identity, endpoint }) => `${Buffer.from(identity.pin).toString("hex")}@${endpoint}`);
   });
@@ -164,7 +165,12 @@ describe("swarmkeep keys import", () => {
         const { stdout } = await promisify(execFile)("age", ["-d", "-j", "swarmkeep", `${letter}.age`], { env });
         expect(stdout).to.equal("a letter");
 
-        const recovery = ["--recovery", join(folder, "client", "recovery", "letters.1.recovery")];
+        const [approver, keeper] = [
+          join(folder, "client", "recovery", "letters.1.recovery.age"),
+          join(folder, "keeper.key"),
+        ];
+        await writeFile(keeper, KEEPER_IDENTITY);
+        const recovery = ["--recovery", approver, "--identity-file", keeper];
         expectSentence(await keys("delete", "letters", "--yes"), "refused", "custody-unapproved");
         const [request] = (await json("approve", "letters", ...recovery))["requests"] as { sha256: string }[];
         await json("approve", "letters", "--sha256", String(request?.sha256), ...recovery);

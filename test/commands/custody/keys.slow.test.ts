@@ -24,6 +24,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { type Ran, withTool } from "../../tools.js";
 import { MAIN, PASSPHRASE, expectSentence } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { KEEPER, KEEPER_IDENTITY } from "../../custody/client/keeper.js";
 
 /** Custodians that cannot be reached when they are to store their shares. */
 function interrupted(ask: Coordination["ask"]): Coordination["ask"] {
@@ -42,6 +43,7 @@ describe("swarmkeep keys", () => {
   let ssh: string;
   const clock = new FakeClock(Date.now());
 
+  const recovery = (file: string) => ["--recovery", file, "--identity-file", join(folder, "keeper.key")];
   const keys = (...words: readonly string[]) =>
     swarmkeepInProcess(["keys", ...words, "--data", join(folder, "client")]);
   const json = async (...words: readonly string[]): Promise<Record<string, unknown>> => {
@@ -60,7 +62,8 @@ describe("swarmkeep keys", () => {
 
   before(async () => {
     folder = await scratchFolder();
-    const { pin } = await json("init", "--fast-keystore");
+    await writeFile(join(folder, "keeper.key"), KEEPER_IDENTITY);
+    const { pin } = await json("init", "--fast-keystore", "--recovery-recipient", KEEPER);
     servers = await startCustodians(folder, 3, [String(pin).slice(2)], clock);
     const custodians = servers.map(
       ({ identity, endpoint }) => `${Buffer.from(identity.pin).toString("hex")}@${endpoint}`,
@@ -174,10 +177,10 @@ describe("swarmkeep keys", () => {
     const own = (...words: readonly string[]) => swarmkeepInProcess(["keys", ...words, "--data", join(folder, "new")]);
     const { pin } = JSON.parse((await own("init", "--fast-keystore", "--json")).stdout) as { pin: string };
     const handover = ["rotate", "lost", "--customer", pin];
-    expect((await own(...handover, "--recovery", one)).stdout).to.contain("awaits 1 more approval");
-    const { stdout } = await own("approve", "lost", "--recovery", two);
+    expect((await own(...handover, ...recovery(one))).stdout).to.contain("awaits 1 more approval");
+    const { stdout } = await own("approve", "lost", ...recovery(two));
     expect(stdout).to.contain(`+ customer ${pin}`).and.not.to.contain("+ custodian");
-    await own("approve", "lost", "--recovery", two, "--sha256", String(/^change +(\w+)/.exec(stdout)?.[1]));
+    await own("approve", "lost", ...recovery(two), "--sha256", String(/^change +(\w+)/.exec(stdout)?.[1]));
     await clock.advance(7 * 86_400_000);
     expect((await own(...handover)).stdout).to.contain(String(created["ssh"]));
   });
@@ -198,7 +201,7 @@ describe("swarmkeep keys", () => {
     const rotated = await json("rotate", "deploy");
     expect(rotated).to.include({ version: 2, ssh });
     expectSentence(await keys("delete", "deploy", "--yes"), "refused", "custody-unapproved");
-    const approve = ["approve", "deploy", "--recovery", join(folder, "client", "recovery", "deploy.2.recovery")];
+    const approve = ["approve", "deploy", ...recovery(join(folder, "client", "recovery", "deploy.2.recovery.age"))];
     const { requests } = (await json(...approve)) as { requests: { sha256: string }[] };
     await json(...approve, "--sha256", String(requests[0]?.sha256));
     const deleted = await json("delete", "deploy", "--yes");

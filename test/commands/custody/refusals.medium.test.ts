@@ -30,6 +30,7 @@ import {
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { PASSPHRASE, expectSentence } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { KEEPER } from "../../custody/client/keeper.js";
 
 const DAYS = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 /** A day of the week that is neither today nor next to it. */
@@ -53,7 +54,8 @@ describe("refusals of custodians", () => {
 
   before(async () => {
     folder = await scratchFolder();
-    for (const one of ["client", "other"]) expect((await run(one, "init", "--fast-keystore")).code).to.equal(0);
+    for (const one of ["client", "other"])
+      expect((await run(one, "init", "--fast-keystore", "--recovery-recipient", KEEPER)).code).to.equal(0);
     [client, other] = await Promise.all([
       openKeysClient(join(folder, "client"), PASSPHRASE),
       openKeysClient(join(folder, "other"), PASSPHRASE),

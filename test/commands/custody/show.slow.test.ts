@@ -20,6 +20,7 @@ import {
   startCustodians,
 } from "../../custody/client/custodian-servers.js";
 import { withoutDiskSynchronisation } from "../../savings.js";
+import { KEEPER } from "../../custody/client/keeper.js";
 
 describe("swarmkeep keys show", () => {
   withoutDiskSynchronisation();
@@ -41,7 +42,7 @@ describe("swarmkeep keys show", () => {
   beforeEach(async () => {
     const folder = await scratchFolder();
     data = join(folder, "client");
-    const { pin } = await json("init", "--fast-keystore");
+    const { pin } = await json("init", "--fast-keystore", "--recovery-recipient", KEEPER);
     servers = await startCustodians(folder, 6, [String(pin).slice(2)]);
     await json("create", "deploy", "--custodian", ...[0, 1, 2].map(named), "--standby", ...[3, 4, 5].map(named));
   });

@@ -18,6 +18,7 @@ import { startCustodians } from "../../custody/client/custodian-servers.js";
 import { codeOf } from "../../errors.js";
 import { READING, publicForms, sealedJointly } from "../../sealing/joint-data.js";
 import { ownerKey, sampleEntry } from "../../shards/joint/samples.js";
+import { KEEPER } from "../../custody/client/keeper.js";
 
 function json({ code, stdout, stderr }: Outcome): Record<string, string> {
   expect(code, stderr).to.equal(0);
@@ -179,7 +180,7 @@ describe("the commands of a fleet's owner", () => {
   it("opens with a key in custody in one operation, also for a stream", async () => {
     const keys = async (...words: string[]) =>
       json(await swarmkeepInProcess(["keys", ...words, "--data", file("client"), "--json"]));
-    const { pin = "" } = await keys("init", "--fast-keystore");
+    const { pin = "" } = await keys("init", "--fast-keystore", "--recovery-recipient", KEEPER);
     const servers = await startCustodians(folder, 3, [pin.slice(2)]);
     try {
       const named = servers.map(({ identity, endpoint }) => `${Buffer.from(identity.pin).toString("hex")}@${endpoint}`);

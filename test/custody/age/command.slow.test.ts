@@ -11,6 +11,7 @@ import { type CustodianServer, startCustodians } from "../client/custodian-serve
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { type Ran, run, withTool } from "../../tools.js";
 import { MAIN, PASSPHRASE, expectSentence, swarmkeep } from "../../cli/command-line.js";
+import { KEEPER } from "../client/keeper.js";
 
 const TEXT = "a file for a key that no machine has\n";
 
@@ -42,7 +43,7 @@ describe("X25519 keys in custody", () => {
 
   before(async () => {
     folder = await scratchFolder();
-    const { pin } = await json("init", "--fast-keystore");
+    const { pin } = await json("init", "--fast-keystore", "--recovery-recipient", KEEPER);
     servers = await startCustodians(folder, 3, [String(pin).slice(2)]);
     const custodians = servers.map(
       ({ identity: { pin: own }, endpoint }) => `${Buffer.from(own).toString("hex")}@${endpoint}`,
@@ -124,7 +125,7 @@ describe("X25519 keys in custody", () => {
       expect(await readdir(dirname(file)))
         .to.include("kept.2.recovery.age")
         .and.not.to.include("kept.1.recovery");
-      expectSentence(await keys("delete", "kept", "--cancel", "--recovery", file), "usage", "recovery-encrypted");
+      expectSentence(await keys("delete", "kept", "--cancel", "--recovery", file), "usage", "identity-missing");
       const words = `keys delete kept --cancel --recovery - --data "${at("client")}"`;
       const line = `age -d -i "${at("keeper")}" "${file}" | SWARMKEEP_PASSPHRASE="${PASSPHRASE}" "$0" "${MAIN}" ${words}`;
       expect(await run("sh", ["-c", line, process.execPath], "", 120)).to.include({ stdout: "kept is kept\n" });

@@ -5,9 +5,10 @@ import type { KeyRecord } from "../../../src/custody/core/record.js";
 import { type KeyAccess, type Rotation, newestRecord, rotateKey } from "../../../src/custody/client/custody-keys.js";
 import { connectAs, readRecoveryFile } from "../../../src/custody/client/recovery-files.js";
 import type { FakeClock } from "../../../src/base/runtime/clock.js";
+import { KEEPER_KEY } from "./keeper.js";
 
 export function recoveryFile({ folder }: KeyAccess, name: string, number = 1): string {
-  return `${folder.recovery}/${name}.${number}.recovery`;
+  return `${folder.recovery}/${name}.${number}.recovery.age`;
 }
 
 /** Does something as the approver in a file, on the machine of a client. */
@@ -19,7 +20,7 @@ export async function asRecovery<T>(
 ): Promise<T> {
   const access = {
     folder: client.folder,
-    custodians: await connectAs(client.folder, name, await readRecoveryFile(file)),
+    custodians: await connectAs(client.folder, name, await readRecoveryFile(file, undefined, KEEPER_KEY)),
   };
   try {
     return await work(access, await newestRecord(access, name));

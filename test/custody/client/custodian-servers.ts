@@ -24,6 +24,8 @@ import { ShareVault } from "../../../src/custody/node/share-vault.js";
 import type { CallerOptions } from "../../../src/committee/node/network/caller.js";
 import { flip } from "../../base/crypto/ceremony-fixture.js";
 import { lastingPort } from "../../ports.js";
+import { changeClientSettings } from "../../../src/custody/client/client-settings.js";
+import { KEEPER } from "./keeper.js";
 
 export const PASSPHRASE = "correct horse";
 
@@ -211,6 +213,7 @@ export class CustodianServer {
 export async function keysClient(path: string): ReturnType<typeof openKeysClient> {
   const data = await openDataFolder(path, "keys");
   await initialiseKeys(data, PASSPHRASE, LIGHT_KDF);
+  await changeClientSettings(path, { recoveryRecipient: KEEPER });
   await data.close();
   return openKeysClient(path, PASSPHRASE);
 }

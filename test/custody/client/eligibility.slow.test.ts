@@ -34,6 +34,8 @@ import {
   attestedWorld,
 } from "./attested-world.js";
 import { codeOf } from "./custodian-servers.js";
+import { ageDecrypt } from "../../../src/base/runtime/age.js";
+import { KEEPER_KEY } from "./keeper.js";
 
 const HOUR = 3_600;
 const NEXT_REQUIREMENT = { fleet: 1, policy: getBytes(sha256(NEXT_APPRAISAL)) };
@@ -402,7 +404,9 @@ describe("keys for attested machines", () => {
   it("takes the requirement of attested machines from a recovery file that is added to another client", async () => {
     await create();
     await keysOf(world.heir).add(name, await keysOf(world.owner).export(name));
-    await keysOf(world.heir).add(name, await readFile(recoveryFile(world.owner, name)));
+    const encrypted = await readFile(recoveryFile(world.owner, name));
+    expect(await codeOf(keysOf(world.heir).add(name, encrypted))).to.equal("recovery-encrypted");
+    await keysOf(world.heir).add(name, await ageDecrypt(encrypted, KEEPER_KEY, name));
     expect(await requirementAt(world.heir)).to.deep.equal(REQUIREMENT);
   });
 });

@@ -203,7 +203,7 @@ describe("the approvers of a key", () => {
     expect(record).to.deep.equal(begun);
     const decrypter = new Decrypter();
     decrypter.addIdentity(identity);
-    const content = await decrypter.decrypt(await readFile(`${recoveryFile(client, "sealed", 2)}.age`));
+    const content = await decrypter.decrypt(await readFile(recoveryFile(client, "sealed", 2)));
     const file = await readRecoveryFile("-", content);
     expect([file.identity.pin, file.record]).to.deep.equal([record.plan.policy.approvers?.[1], record]);
   });
@@ -221,7 +221,7 @@ describe("the approvers of a key", () => {
     const record = await create(client, second);
     const decrypter = new Decrypter();
     decrypter.addIdentity(second);
-    const content = await decrypter.decrypt(await readFile(`${recoveryFile(client, "again", 1)}.age`));
+    const content = await decrypter.decrypt(await readFile(recoveryFile(client, "again", 1)));
     expect((await readRecoveryFile("-", content)).identity.pin).to.deep.equal(record.plan.policy.approvers?.[0]);
   });
 

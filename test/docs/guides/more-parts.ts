@@ -10,6 +10,7 @@ import { MORE_PARTS } from "./pages.js";
 import { type Participant, type Participants, deliverToken, printedBy, rootOf } from "./participants.js";
 import { stepsOf } from "./steps.js";
 import { addTpmDevice } from "./tpm-device.js";
+import { KEEPER } from "../../custody/client/keeper.js";
 
 /**
  * A role's user cannot open root's files, so its commands run in an empty folder. A unit is a job with the command of its
@@ -87,6 +88,7 @@ export async function followMoreParts(participants: Participants): Promise<void>
     },
   };
   for (const { terminal } of [registrar, device, sensor, ...sites]) await terminal.type(PACKAGED);
+  await workstation.set("KEEPER", KEEPER);
   await addPlant(registrar, device, readers);
 
   const steps = stepsOf(MORE_PARTS).filter(({ text }) => !NEEDS_ROOT.test(text) && text !== AWAITS_SIGNING);

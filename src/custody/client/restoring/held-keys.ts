@@ -16,7 +16,7 @@ import { versionsAt } from "../catching-up.js";
 import { type KeyAccess, isCustomerOf } from "../custody-keys.js";
 import { releaseName } from "../deleted-keys.js";
 import { addRecord, exportedRecord } from "../exported-keys.js";
-import { isRecoveryContent, readRecoveryFile } from "../recovery-files.js";
+import { type RecoveryKey, isRecoveryContent, readRecoveryFile } from "../recovery-files.js";
 import { writeRequirement } from "../requirement-files.js";
 import { findSubkeys } from "../whole-key/finding.js";
 import { labelOf, requirementOf } from "./labels.js";
@@ -110,9 +110,14 @@ export interface AddedKey {
  * @param path for messages
  * @throws Refusal `malformed`; SwarmkeepError `recovery-without-key`, and errors from `readRecoveryFile`
  */
-export async function keyOfFile({ custodians }: KeyAccess, content: Uint8Array, path: string): Promise<AddedKey> {
+export async function keyOfFile(
+  { custodians }: KeyAccess,
+  content: Uint8Array,
+  path: string,
+  ageKey?: RecoveryKey,
+): Promise<AddedKey> {
   if (!isRecoveryContent(content)) return { record: exportedRecord(content) };
-  const { record, requirement } = await readRecoveryFile(path, Uint8Array.from(content));
+  const { record, requirement } = await readRecoveryFile(path, Uint8Array.from(content), ageKey);
   if (record !== undefined) return { record: (await custodians.successor(record))?.record ?? record, requirement };
   throw new SwarmkeepError(`the recovery file ${path} has no record of a key`, {
     kind: "usage",

@@ -11,6 +11,7 @@ import { startTransitServer } from "../../../../src/custody/vault/server.js";
 import { WholeKey } from "../../../../src/custody/client/whole-key/whole-key.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import type { Clock } from "../../../../src/base/runtime/clock.js";
+import { KEEPER_KEY } from "../keeper.js";
 
 export const PLAINTEXT = Buffer.from("an order").toString("base64");
 
@@ -70,9 +71,10 @@ export async function byFile<T>(
   file: string,
   work: (key: WholeKey) => Promise<T>,
 ): Promise<T> {
-  const custodians = await connectAs(folder, name, (await readRecoveryFiles(file)).own);
+  const files = await readRecoveryFiles(file, undefined, KEEPER_KEY);
+  const custodians = await connectAs(folder, name, files.own);
   try {
-    return await work(new WholeKey({ folder, custodians }, name, await readRecoveryFiles(file)));
+    return await work(new WholeKey({ folder, custodians }, name, files));
   } finally {
     custodians.close();
   }
