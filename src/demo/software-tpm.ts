@@ -33,12 +33,13 @@ export async function missingForTpm(): Promise<string | undefined> {
 export class SoftwareTpm {
   /** Certificate of the manufacturer's authority, DER. */
   readonly authority: Uint8Array;
-  readonly #state: string;
+  /** Folder of swtpm's state. */
+  readonly state: string;
   readonly #port: number;
   #process: ChildProcess | undefined;
 
   private constructor(state: string, port: number, authority: Uint8Array) {
-    this.#state = state;
+    this.state = state;
     this.#port = port;
     this.authority = authority;
   }
@@ -90,7 +91,7 @@ export class SoftwareTpm {
     await this.off();
     const channel = (port: number): string => `type=tcp,port=${port},bindaddr=127.0.0.1`;
     const server = ["--server", channel(this.#port), "--ctrl", channel(this.#port + 1)];
-    const flags = ["--flags", "not-need-init,startup-clear", "--tpmstate", `dir=${this.#state}`];
+    const flags = ["--flags", "not-need-init,startup-clear", "--tpmstate", `dir=${this.state}`];
     const child = spawn("swtpm", ["socket", "--tpm2", ...server, ...flags], { stdio: "ignore" });
     // swtpm must neither keep this process alive nor outlive it.
     child.unref();

@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { type Server, connect, createServer } from "node:net";
 import { join } from "node:path";
 
+import { SoftwareTpm } from "../../src/demo/software-tpm.js";
 import { scratchFolder } from "../base/runtime/scratch.js";
 import { guarded } from "../e2e/processes.js";
 import { eventually } from "../e2e/waiting.js";
@@ -64,9 +65,13 @@ export class ContainerTpm {
     this.#relay = relay;
   }
 
-  /** Gives the container a new TPM from its next boot on. */
-  static async attach(container: Container): Promise<ContainerTpm> {
-    const [state, sockets] = [await scratchFolder(), await scratchFolder()];
+  /**
+   * Gives the container a new TPM from its next boot on.
+   * @param manufacturer folder of the authority that certifies the TPM, whose certificate is `authority.pem` there
+   */
+  static async attach(container: Container, manufacturer?: string): Promise<ContainerTpm> {
+    const [folder, sockets] = [await scratchFolder(), await scratchFolder()];
+    const state = manufacturer === undefined ? folder : (await SoftwareTpm.create(folder, manufacturer)).state;
     const [server, control] = [join(state, "socket"), join(sockets, "tpm.ctrl")];
     const channels = [`--server=type=unixio,path=${server}`, `--ctrl=type=unixio,path=${control}`];
     const options = ["--tpm2", `--tpmstate=dir=${state}`, "--flags=not-need-init,startup-clear", ...channels];

@@ -3,10 +3,12 @@
  * literal commands, on the mesh of "Go to production". It needs the same as production.soak.ts, so only
  * `npm run soak -- --other-parts` runs it.
  */
-import { writeFileSync } from "node:fs";
+import { copyFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { scratchFolder } from "../base/runtime/scratch.js";
 import { KEEPER } from "../custody/client/keeper.js";
 import { ATTESTED_CUSTODY, MORE_PARTS } from "../docs/guides/pages.js";
 import { eventually } from "../e2e/waiting.js";
@@ -46,6 +48,7 @@ describe("the other parts, on the mesh of the packages", function () {
   this.bail(true);
   let mesh: ProductionMesh;
   const tpms: ContainerTpm[] = [];
+  let manufacturer: string;
 
   const attestedCustody = (section: string): Guide => new Guide(mesh, ATTESTED_CUSTODY, section);
   const moreParts = (section: string): Guide =>
@@ -103,13 +106,14 @@ describe("the other parts, on the mesh of the packages", function () {
 
   before(async () => {
     expect((await run("which", ["swtpm"])).code, "swtpm is missing").to.equal(0);
+    manufacturer = await scratchFolder();
     mesh = await ProductionMesh.create(ALL);
     mesh.variables["KEEPER"] = KEEPER;
     for (const name of ALL) {
       const machine = await mesh.machines.addClean(name);
       if (!WITH_TPM.includes(name)) continue;
       await machine.stop();
-      tpms.push(await ContainerTpm.attach(machine));
+      tpms.push(await ContainerTpm.attach(machine, manufacturer));
       await machine.boot();
     }
     const founding = new Founding(mesh);
@@ -142,13 +146,15 @@ describe("the other parts, on the mesh of the packages", function () {
       await guide.followThrough();
     });
 
-    it("sets a policy that admits the four sites' TPMs", async () => {
+    it("sets a policy that names the manufacturer of the four sites' TPMs", async () => {
       const guide = attestedCustody("2. The policy");
       await guide.followThrough("apt install");
       await Promise.all(SITES.map(prepareTpm));
       await guide.followThrough("attest evidence");
       for (const site of SITES) mesh.carry("site.evidence", site, ["registrar"], `${site}.evidence`);
       listDevices("custodians.csv", SITES);
+      for (const name of ["registrar", ...SITES])
+        copyFileSync(join(manufacturer, "authority.pem"), mesh.pathOn(name, "manufacturer.pem"));
       const [set] = await guide.followThrough("policy set");
       Object.assign(mesh.variables, { FLEET: valueIn(set, "fleet"), DIGEST: valueIn(set, "policy") });
       await guide.followThrough();

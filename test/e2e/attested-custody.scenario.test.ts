@@ -106,7 +106,7 @@ withTool("swtpm", "custodians on attested machines", () =>
     async function addFleet(fleet: string, endorsement: readonly string[]): Promise<string> {
       const [policy, tokens] = [at(`${fleet}.json`), at(`${fleet}.tokens`)];
       for (const i of MACHINES) await boot(i, "good");
-      for (const i of endorsement.length === 0 ? MACHINES : [0]) {
+      for (const i of MACHINES) {
         await succeed(["attest", "evidence", "--out", at(i, `${fleet}.evidence`)], onMachine(i));
         const words = i === 0 ? ["init", "--out", policy, ...endorsement] : ["add", policy];
         await succeed(["attest", "policy", ...words, "--from", at(i, `${fleet}.evidence`)]);

@@ -168,7 +168,7 @@ function expectStandby(key: Parties): void {
   });
 }
 
-/** Refuses a device that vouches for several custodians, since one attested machine could then stand for them all. */
+/** Refuses a device that vouches for several custodians. Records do not show whether two devices are one machine. */
 function expectOwnDevices(key: Parties): void {
   const all = [...key.custodians, ...standbyOf(key)].filter(({ device }) => device !== undefined);
   for (const [device, same] of Map.groupBy(all, (target) => target.device)) {
