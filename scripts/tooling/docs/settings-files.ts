@@ -398,6 +398,7 @@ export const FILES: readonly SettingsFile[] = [
     about: "In the folder of a client of custody; `keys init` and `keys identify` write it. Plain JSON in UTF-8.",
     rows: {
       coordinator: ["text", "`client`", "who coordinates operations: `client` or `custodian`"],
+      recoveryRecipient: ["text", NONE, "age recipient of the recovery files in this folder"],
       device: ["path", NONE, "folder with the TLS files of the device as which it uses keys"],
       account: [
         "object",

@@ -144,7 +144,11 @@ describe("the import of a key", () => {
     const { custodians } = client;
     const { coordination } = custodians;
     /** The last custodian does not store its share. */
-    const interrupted = async (name: string, secret: ReturnType<typeof ed25519Secret>): Promise<Uint8Array> => {
+    const interrupted = async (
+      name: string,
+      secret: ReturnType<typeof ed25519Secret>,
+      more = {},
+    ): Promise<Uint8Array> => {
       custodians.coordination = (plan) => {
         const real = coordination.call(custodians, plan);
         return {
@@ -155,7 +159,7 @@ describe("the import of a key", () => {
           },
         };
       };
-      expect(await codeOf(importKey(client, name, settings(), secret))).to.equal("custody-silent");
+      expect(await codeOf(importKey(client, name, { ...settings(), ...more }, secret))).to.equal("custody-silent");
       custodians.coordination = coordination;
       return (await client.folder.read(name)).pending?.record.plan.keyId as Uint8Array;
     };
@@ -168,8 +172,10 @@ describe("the import of a key", () => {
     );
 
     const other = ed25519Secret(randomBytes(32));
-    const givenUp = await interrupted("moved", other);
-    const { plan } = await importKey(client, "moved", settings([1], 1), other);
+    // Only plain recovery files can approve the deletion.
+    const plain = { recoveryTo: [await scratchFolder(), await scratchFolder()] };
+    const givenUp = await interrupted("moved", other, plain);
+    const { plan } = await importKey(client, "moved", { ...settings([1], 1), ...plain }, other);
     expect(plan.keyId).not.to.deep.equal(givenUp);
     const [first] = newKey(servers, 2, client.folder.identity.pin).custodians;
     const { deletion } = await custodians.status(first as NonNullable<typeof first>, givenUp);
