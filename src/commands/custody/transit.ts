@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 
 import { withCustodians } from "../../custody/client/choosing.js";
-import { type KeyAccess, createKey } from "../../custody/client/custody-keys.js";
+import { type CreatingAccess, type KeyAccess, createKey } from "../../custody/client/custody-keys.js";
 import { newKeyOf } from "../../custody/client/new-key.js";
 import { recoveryLocks } from "../../custody/client/recovery-locks.js";
 import { type KeyMaker, TransitKeys } from "../../custody/vault/keys.js";
@@ -113,7 +113,7 @@ function mountsOf({ vaultMount }: TransitOptions): string[] | undefined {
 async function keyMaker(
   context: CommandContext,
   options: TransitOptions,
-  access: KeyAccess,
+  access: CreatingAccess,
 ): Promise<KeyMaker | undefined> {
   if (options.custodian === undefined && options.custodians === undefined) return undefined;
   const { custodians, ...first } = await parseNewKey(context, options);

@@ -43,7 +43,6 @@ const OMISSIONS: Readonly<Record<string, readonly Omission[]>> = {
   operator: [BLOCKS],
   registrar: [BLOCKS, { path: /^tallies$/, reason: "counts of devices, which are read again from the validators" }],
   holder: CUSTODY,
-  keys: [{ path: /^recovery\/.*\.recovery$/, reason: "plain recovery files: `swarmkeep doctor` names the remedy" }],
   [OWN_MESH]: [LOGS],
   "local-mesh": [LOGS],
 };
@@ -94,7 +93,7 @@ const WHOLE_MESH =
 const OWN_SHARDS =
   "With --replace, the next start also repeats later invalidations, rotations on an alert and changes of owner of shards. Otherwise repeat those yourself, and in any case each later `swarmkeep shards limit` and `shards delegate --replace`.";
 const RECOVERY_FILES =
-  "A backup lacks plain recovery files, and those of later keys. Before you delete an earlier folder, save those in its folder `recovery`.";
+  "The backup lacks the recovery files of later keys. Before you delete an earlier folder, save those in its folder `recovery`.";
 const READER =
   "Otherwise, if it has a reading node of a consortium's ledger, start that first with `swarmkeep chain run --data FOLDER`.";
 const STOLEN =

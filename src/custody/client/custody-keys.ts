@@ -50,6 +50,10 @@ export interface KeyAccess {
   readonly custodians: CustodianClient;
   /** Undefined if the client has no mesh whose ledger lists its keys. */
   readonly directory?: Pick<DirectoryClient, "list" | "isFinal" | "reader" | "anchor" | "epoch">;
+}
+
+/** The access of a command that may create keys. */
+export interface CreatingAccess extends KeyAccess {
   /** Returns the lock for recovery files for which neither the key nor the client names one. */
   readonly recoveryLock?: RecoveryChoice["fallback"];
 }
@@ -77,7 +81,7 @@ export interface NewKey {
  * Generates a new key at its custodians, and stores its record under `name`.
  * @throws SwarmkeepError `key-exists`, and errors from `firstPlan`, `dealKey` and `storeKey`
  */
-export async function createKey(access: KeyAccess, name: string, key: NewKey): Promise<KeyRecord> {
+export async function createKey(access: CreatingAccess, name: string, key: NewKey): Promise<KeyRecord> {
   const { record, pending } = (await existingKey(access, name)) ?? {};
   if (record !== undefined) throw keyExists(name);
   const { plan, files } = await firstPlan(access, name, key);
@@ -118,7 +122,7 @@ export function keyExists(name: string): SwarmkeepError {
  * @throws SwarmkeepError from `checkPlan` and `withRecovery`
  */
 export async function firstPlan(
-  access: KeyAccess,
+  access: CreatingAccess,
   name: string,
   key: NewKey & Pick<KeyPlan, "imported">,
   mayContinue = true,

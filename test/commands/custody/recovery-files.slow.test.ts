@@ -10,7 +10,7 @@ import { expect } from "chai";
 
 import { FakeClock } from "../../../src/base/runtime/clock.js";
 import { readIdentityFile } from "../../../src/base/runtime/age.js";
-import { type KeyAccess, createKey } from "../../../src/custody/client/custody-keys.js";
+import { createKey } from "../../../src/custody/client/custody-keys.js";
 import { openCustodyKeys } from "../../../src/custody/client/library.js";
 import { readRecoveryFile } from "../../../src/custody/client/recovery-files.js";
 import { createCustomer, customerFolder, localCustomer } from "../../../src/local/local-custody.js";
@@ -158,7 +158,7 @@ describe("the recovery files of a new key", () => {
     const client = await openKeysClient(at("typist"), PASSPHRASE);
     const key = { ...newKey(servers, 2, client.folder.identity.pin), recoveryTo: [await scratchFolder()] };
     const typing = (passphrase: string, more = {}) =>
-      createKey({ ...client, recoveryLock: async () => ({ passphrase }), ...more } as KeyAccess, "e", key);
+      createKey({ ...client, recoveryLock: async () => ({ passphrase }), ...more }, "e", key);
     try {
       const directory = { list: () => Promise.reject({ code: "away" }) };
       expect(await codeOf(typing("the first passphrase", { directory }))).to.equal("away");

@@ -145,8 +145,8 @@ describe("a stolen backup", function () {
       passphrase = (await readFile(join(mesh, "passphrase"), "utf8")).trim();
     });
 
-    it("has no share of the group keys or the P-256 issuer, and no recovery file, even for a thief of its passphrase", async () => {
-      const omitted = { "validators/1": /^ceremonies\/|\.share$/, customer: /\.recovery$/ };
+    it("has no share of the group keys or the P-256 issuer, even for a thief of its passphrase", async () => {
+      const omitted = { "validators/1": /^ceremonies\/|\.share$/ };
       for (const [role, files] of Object.entries(omitted)) {
         folder = join(mesh, role);
         const secrets = await secretsOf(folder, passphrase, (path) => files.test(path));

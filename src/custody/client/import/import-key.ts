@@ -16,6 +16,7 @@ import { type KeyRecord, recordDigest } from "../../core/record.js";
 import { expiredSshCertificate, sshLoginMessage, sshSignatureMessage } from "../../core/ssh-format.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import {
+  type CreatingAccess,
   type KeyAccess,
   type NewKey,
   carryOut,
@@ -42,7 +43,7 @@ const random = (length: number): Uint8Array => new Uint8Array(randomBytes(length
  * @throws SwarmkeepError `key-exists`, `import-untested`, and errors from `checkPlan`, `dealKey` and `storeKey`
  */
 export async function importKey(
-  access: KeyAccess,
+  access: CreatingAccess,
   name: string,
   settings: Omit<NewKey, "kind">,
   secret: SecretKey,
@@ -108,7 +109,7 @@ function isImportOf({ plan }: KeyRecord, { kind, publicKey }: SecretKey): boolea
 }
 
 async function dealOnce(
-  access: KeyAccess,
+  access: CreatingAccess,
   name: string,
   settings: Omit<NewKey, "kind">,
   secret: SecretKey,
