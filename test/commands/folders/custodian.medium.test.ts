@@ -33,9 +33,9 @@ describe("a key in custody", () => {
       client.close(),
     );
     for (const path of [folder, restored.folder]) {
-      await json(["backup", "--data", path, "--out", file]);
+      await json(["backup", "--data", path, "--out", file], PASSPHRASE);
       if (path === restored.folder) await restored.stop();
-      await json(["restore", file, "--data", path, "--replace"]);
+      await json(["restore", file, "--data", path, "--replace"], PASSPHRASE);
     }
     await restored.start();
     await other.stop();

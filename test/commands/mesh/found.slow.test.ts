@@ -1,5 +1,5 @@
 /** A founding up to the wait for validators. The guide's test continues with real ones. */
-import { copyFile, cp, readFile, readdir, writeFile } from "node:fs/promises";
+import { copyFile, cp, readFile, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { p256 } from "@noble/curves/nist.js";
@@ -21,7 +21,9 @@ import { LOCAL_PARAMETERS } from "../../../src/committee/client/parameters.js";
 import { meshContext } from "../../../src/committee/node/mesh-context.js";
 import { register } from "../../../src/committee/node/office/membership.js";
 import { openKeys, readAccount, readSettings } from "../../../src/daemon/settings.js";
-import { NO_BACKUP_KEYS, RECIPIENT } from "../../backup-key.js";
+import { changePassphrase } from "../../../src/commands/folders/passphrase-change.js";
+import { sparePassphrase } from "../../../src/operator/roots/spare-folder.js";
+import { NO_BACKUP_KEYS, RECIPIENT, backupKey } from "../../backup-key.js";
 import { type TestChain, startChain } from "../../ledger/support/chain.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { answered } from "../../cli/at-terminal.js";
@@ -174,6 +176,18 @@ describe("mesh found and mesh next", () => {
     expectSentence(refused, "usage", "identity-missing");
     await cp(join(top, "operator"), join(top, "copy"), { recursive: true, filter: (path) => !/lock\./.test(path) });
     const { stdout, stderr } = await run("copy", ...propose);
+    expect(stdout, stderr).to.contain("validator approve");
+  });
+
+  it("a spare key's folder of an earlier version opens with the founder's passphrase", async () => {
+    const [founder, spare] = [join(top, "upgraded"), join(top, "earlier-spare")];
+    await cp(join(top, "operator"), founder, { recursive: true, filter: (path) => !/lock\./.test(path) });
+    await rename(join(founder, "spare-root"), spare);
+    const own = (await sparePassphrase(spare, backupKey)) ?? "";
+    await changePassphrase(spare, { old: async () => own, next: PASSPHRASE });
+    await rm(join(spare, "passphrase.age"));
+    const propose = ["mesh", "root", "replace", "--spare", spare, "--out", join(top, "earlier.json")];
+    const { stdout, stderr } = await run("upgraded", ...propose);
     expect(stdout, stderr).to.contain("validator approve");
   });
 

@@ -45,7 +45,7 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
 
   // Options and commands that were removed.
   "docs/upgrades/checklist.md":
-    "--require-origin --accept-forged --refuse-ended agent serve enrol object --expires-in --expires --valid --age --index tighten --tighten",
+    "--seal-all --spare-out --require-origin --accept-forged --refuse-ended agent serve enrol object --expires-in --expires --valid --age --index tighten --tighten",
   "CHANGELOG.md": "tighten",
 
   // Options of a command that the text does not name.
