@@ -123,8 +123,12 @@ export interface OpenMesh extends LocalMeshAddresses {
    * @throws SwarmkeepError those of `onboard` in `swarmkeep/registrar`
    */
   addFleet(name: string, devices: readonly string[], options?: FleetOptions): Promise<FleetDevice[]>;
-  /** Splits a new key for each device of a fleet into shards, and posts their map: `swarmkeep shards generate`. */
-  generateShards(fleet: number): Promise<void>;
+  /**
+   * Creates the next version of a fleet's shards, in the way that it has: `swarmkeep shards generate`.
+   * @param options `joint: false` lets the registrar generate the keys, and so know them
+   * @throws SwarmkeepError `owner-needed` for a first version without that option: see `generateJointShards`
+   */
+  generateShards(fleet: number, options?: { readonly joint?: false }): Promise<void>;
   /**
    * Gives a fleet joint shards: `swarmkeep shards generate --joint`.
    * @param owner the X25519 public key that opens the fleet's sealed data, in PEM or hexadecimal
@@ -249,8 +253,8 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
         return { name: serialNumber, index, fleet, token, folder: path, passphrase };
       });
     },
-    async generateShards(fleet) {
-      await transact(shardCommands, ["generate", `--fleet=${fleet}`]);
+    async generateShards(fleet, { joint } = {}) {
+      await transact(shardCommands, ["generate", `--fleet=${fleet}`, ...(joint === false ? ["--no-joint"] : [])]);
     },
     async generateJointShards(fleet, owner) {
       const { code } = await transact(shardCommands, ["generate", "--joint", `--fleet=${fleet}`, `--owner=${owner}`]);

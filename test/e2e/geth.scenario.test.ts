@@ -157,7 +157,7 @@ describeInNamespace({
     },
 
     "stores shards, holds a key in custody, and judges evidence": async () => {
-      await swarmkeep("shards generate --fleet 1 --one-time-keys 4 --context local");
+      await swarmkeep("shards generate --no-joint --fleet 1 --one-time-keys 4 --context local");
       shardRoot = (await swarmkeep("device reconstruct --context lamp"))["root"];
       expect(shardRoot).to.match(/^[0-9a-f]{64}$/);
       await swarmkeep(

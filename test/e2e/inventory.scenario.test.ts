@@ -205,7 +205,16 @@ describe("a fleet from a spreadsheet", () => {
     expect(await json("fleet", "acme", "lamps", "--device", "SN-0431")).to.include({ device: 31 });
     expect(await said("fleet", "export", "lamps", "--device", "002")).to.contain(join("devices", "5", "provisioning"));
     await said("shards", "init");
-    await said("shards", "generate", "--fleet=1", "--shards=2", "--threshold=2", "--replicas=1", "--one-time-keys=1");
+    await said(
+      "shards",
+      "generate",
+      "--no-joint",
+      "--fleet=1",
+      "--shards=2",
+      "--threshold=2",
+      "--replicas=1",
+      "--one-time-keys=1",
+    );
     expect(await json("shards", "limit", "--device", "SN-0432")).to.include({ device: "32" });
     await withSender(mesh.ledger.endpoint, mesh.registrar.privateKey, (sender) =>
       setAppraisalPolicy(mesh.ledger, sender, 1, encodePolicy(policyFor(TPM2, claimsAfter(bootEvents()), 3_600))),

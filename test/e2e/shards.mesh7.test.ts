@@ -49,7 +49,7 @@ describe("keys in shards in a swarm of processes", () => {
   const shards = (name: string, ...words: string[]): string[] => ["shards", name, "--data", registrar, ...words];
   const ofFleet = (name: string, ...words: string[]): string[] => shards(name, "--fleet", fleetId, ...words);
   const own = (name: string, ...words: string[]): string[] => ["device", name, "--data", device, ...words];
-  const generate = (): string[] => ofFleet("generate", "--one-time-keys", "4", "--lifetime", "2h");
+  const generate = (): string[] => ofFleet("generate", "--no-joint", "--one-time-keys", "4", "--lifetime", "2h");
 
   before(async () => {
     mesh = await sharedMesh();

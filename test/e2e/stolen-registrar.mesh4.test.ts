@@ -146,7 +146,7 @@ describe("a stolen registrar key", () => {
   });
 
   it("lets the new registrar replace the thief's shard map", async () => {
-    const generate = ["shards", "generate", `--fleet=${fleet}`, "--one-time-keys=1", "--lifetime=2h"];
+    const generate = ["shards", "generate", "--no-joint", `--fleet=${fleet}`, "--one-time-keys=1", "--lifetime=2h"];
     await eventually("a version is placed", () => heir(...generate), 60);
     await read();
     const { version } = await eventually("the device has its map", async () => (await agentOf(0).shards()).map());

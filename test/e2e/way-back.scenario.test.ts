@@ -31,7 +31,7 @@ describe("the way back after a jump of the time", () => {
       const registrar = (words: string): Promise<string> => run("mesh/registrar", words.split(" "));
       await registrar("fleet provision lamps --identity-keys 2 --scope grp:local");
       await registrar("fleet register lamps --quota 8");
-      await registrar("shards generate --fleet 1");
+      await registrar("shards generate --no-joint --fleet 1");
       // Each device is named after its issuer.
       const devices = ["ed25519", "p256"];
       await Promise.all(

@@ -22,7 +22,7 @@ interface Part {
 
 async function generateShards(device: Device): Promise<void> {
   await device.byRegistrar(
-    `shards generate --fleet ${device.fleet} --shards 3 --threshold 2 --replicas 1 --one-time-keys 16`,
+    `shards generate --no-joint --fleet ${device.fleet} --shards 3 --threshold 2 --replicas 1 --one-time-keys 16`,
   );
   await device.mesh.settle();
 }

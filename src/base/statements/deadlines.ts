@@ -122,7 +122,7 @@ export const DEADLINES = {
   },
   "sealed-data": {
     name: "the retention of sealed data",
-    lasts: "90 days",
+    lasts: "100 years, or `--retain`",
     stops: "the device refuses the data, and a later rotation erases the last key",
     command: "shards delegate",
     warningSeconds: 7 * DAY,

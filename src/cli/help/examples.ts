@@ -185,7 +185,7 @@ export const EXAMPLES: readonly string[] = [
   "shards init",
   "shards replace-master",
   "shards master-code",
-  "shards generate --joint --fleet meters --owner owner.pub",
+  "shards generate --fleet meters --owner owner.pub",
   "shards generate --no-joint --fleet 1 --shards 5 --threshold 3",
   "shards run --fleet 1",
   "shards check --fleet 1 --replace",

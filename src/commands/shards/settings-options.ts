@@ -57,7 +57,10 @@ export function settingsOptions(command: Command): Command {
     .option("--one-time-type <type>", `type of the one-time keys: ed25519 or p256; ${kept("ed25519")}`)
     .option("--lifetime <time>", `validity of the version; ${kept("24h, or 365d for joint shards")}`)
     .option("--grace <time>", `grace period in which devices may still use the version; ${kept("1h")}`)
-    .option("--retain <time>", `time after the version's end for which its sealed data opens, or 0; ${kept("90d")}`);
+    .option(
+      "--retain <time>",
+      `time after the version's end for which its sealed data opens, or 0; ${kept("36500d, or 90d on a device with joint shards")}`,
+    );
 }
 
 export function changesOf(fleetId: number, options: SettingsOptions): SettingsChanges {
@@ -80,12 +83,9 @@ export function generateOptions(command: Command): Command {
   return settingsOptions(command)
     .option(
       "--joint",
-      "recommended: each device makes its keys, the committee certifies them, and --owner opens the data; later versions stay joint",
+      "each device makes its keys, the committee certifies them, and --owner opens the data; the default for a fleet's first version",
     )
-    .option(
-      "--no-joint",
-      "let this registrar generate the keys, and so know them; the default for a fleet's first version",
-    )
+    .option("--no-joint", "let this registrar generate the keys, and so know them; later versions keep the fleet's way")
     .option(
       "--owner <key>",
       "joint: the public key (age1... or PEM) of the owner, who opens the fleet's sealed data, or its file; see `shards owner-key`",
@@ -116,6 +116,6 @@ export function expectOptionsOfWay(options: GenerateOptions, isJoint: boolean): 
   if (given === undefined) return;
   throw unusedOption(
     `--${given}`,
-    isJoint ? "on joint shards, which a fleet keeps until --no-joint" : "without --joint",
+    isJoint ? "on joint shards, which a fleet gets unless you give --no-joint" : "without --joint",
   );
 }

@@ -8,7 +8,7 @@ import { fromHex0x } from "../../base/encoding/hex.js";
 import { decodeHolders } from "../../shards/core/shard-map.js";
 import { type Run } from "../../shards/client/registrar/shard-folder.js";
 import { checkHolders, replaceHolders } from "../../shards/client/registrar/shard-keeping.js";
-import { type VersionInForce, versionInForce } from "../../shards/client/registrar/shard-recovery.js";
+import { type VersionInForce, isWithoutShards, versionInForce } from "../../shards/client/registrar/shard-recovery.js";
 import { type SettingsChanges, nextSettings } from "../../shards/client/registrar/shard-settings.js";
 import { createMaster, createTokenMaster } from "../../shards/client/registrar/shard-master.js";
 import { answerRootRequests } from "../../shards/client/registrar/root-answers.js";
@@ -19,7 +19,7 @@ import { type GeneratorTurn, type ShardEvent, keepShards } from "../../shards/cl
 import { systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readPin } from "../../base/runtime/passphrase.js";
-import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../shards/keys/retention.js";
+import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS, retainedUntil } from "../../shards/keys/retention.js";
 import { masterCode } from "../../shards/core/master-approval.js";
 import { signingMaster } from "../../shards/keys/root-signature.js";
 import { when } from "../../base/statements/time.js";
@@ -34,7 +34,6 @@ import { type TokenOptions, tokenKeyLocation, withTokenOptions } from "../shared
 import { withRegistrar } from "../shared/sessions.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf, printKeyEvent } from "../fleet/channel-keys.js";
 import { keepKeys } from "../../fleet/channel-keys/service.js";
-import { warn } from "../fleet/named-devices.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { approvalSteps, checkJoint, describeJoint, generateJointly, tellJoint } from "./joint.js";
 import {
@@ -59,7 +58,7 @@ export function registerGeneratorCommands(group: Command): void {
     group
       .command("generate")
       .description(
-        "create the next version of a fleet's shards, at first preferably with --joint; repeat the command to continue after an interruption",
+        "create the next version of a fleet's shards, at first joint ones for --owner; repeat the command to continue after an interruption",
       ),
   ).action(action(generate));
   settingsOptions(
@@ -144,17 +143,16 @@ async function generate(context: CommandContext, options: GenerateOptions): Prom
   if (options.joint !== undefined) expectOptionsOfWay(options, options.joint);
   const fleetId = await fleetNumber(context, options.fleet);
   const [changes, jointChanges] = [changesOf(fleetId, options), await jointChangesOf(fleetId, options)];
-  // An owner without --joint is refused below, which explains more than a missing master would.
+  // An owner for the registrar's way is refused below, which explains more than a missing master would.
   await withGenerator(context, { fleetId, becomesJoint: options.joint ?? "owner" in options }, async (generator) => {
     await expectAgents(generator.batches, generator.ledger, fleetId, "shards");
     const fleet = await readJointFleet(generator, fleetId);
     if (fleet !== undefined && options.joint === undefined) expectStillJoint(fleet);
-    const isJoint = options.joint ?? fleet !== undefined;
+    const isJoint = options.joint ?? (fleet !== undefined || (await isWithoutShards(generator, fleetId)));
     expectOptionsOfWay(options, isJoint);
     if (isJoint) return generateJointly(context, generator, fleet, jointChanges);
     if (fleet !== undefined) return goBack(context, generator, changes);
     const inForce = await versionInForce(generator, changes.fleetId);
-    if (inForce === undefined && options.joint === undefined) warn(context, registrarsWay(fleetId));
     if (inForce !== undefined && inForce.run === undefined)
       process.stderr.write(`warning: ${pasteable(describeUnknown(inForce))}\n`);
     else if (inForce?.unconfirmedSeconds !== undefined && changes.retainSeconds === undefined)
@@ -165,10 +163,6 @@ async function generate(context: CommandContext, options: GenerateOptions): Prom
     );
     context.print(fields, text);
   });
-}
-
-function registrarsWay(fleetId: number): string {
-  return `without --joint, this registrar knows every key of fleet ${fleetId} and has to keep rotating them. For keys that only the devices know, run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\` before they take their first. --no-joint omits this warning`;
 }
 
 async function goBack(context: CommandContext, generator: Generator, changes: SettingsChanges): Promise<void> {
@@ -266,7 +260,7 @@ function tell(context: CommandContext, event: ShardEvent): void {
   }
 }
 
-const daysOf = (retainSeconds = DEFAULT_RETAIN_SECONDS): number => Number((retainSeconds / 86_400).toFixed(2));
+const daysOf = (retainSeconds = MAXIMUM_RETAIN_SECONDS): number => Number((retainSeconds / 86_400).toFixed(2));
 
 function describeUnconfirmed({ version, order, unconfirmedSeconds }: VersionInForce): string {
   const next = `until one does, later versions get ${daysOf(order.retainSeconds)} days unless --retain is given`;

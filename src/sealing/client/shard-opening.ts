@@ -27,6 +27,7 @@ import {
   saveRetention,
   withRows,
 } from "../../shards/client/registrar/shard-retention.js";
+import { withRealEnds } from "../../shards/client/registrar/unchosen-ends.js";
 
 /** The content of a file with keys, and the versions in it. */
 export interface Delegation {
@@ -141,7 +142,8 @@ export async function openSealingMaster(
           const key = replace ? { ...retention.key, chain: newChain() } : retention.key;
           await saveRetention(access, { ...retention, key });
           if (replace) await noteReplacement(folder, fleetId);
-          return { content: encodeFleetKey(await withRows(access, key, [])), versions: datesOf(key.versions) };
+          const shown = await withRealEnds(folder, { ...retention, key }, seconds(clock));
+          return { content: encodeFleetKey(await withRows(access, shown, [])), versions: datesOf(shown.versions) };
         };
         return withRetention(fleetId, write, newest);
       }),
@@ -152,7 +154,8 @@ export async function openSealingMaster(
         );
         if (!isMember) throw unknownDevice(fleetId, device);
         if (anotherKey) await withFleetLock(folder, fleetId, () => allowNewKey(access, fleetId, device));
-        const versions = versionKeys(await withRows(access, key, runs, device), device);
+        const shown = await withRealEnds(folder, { key, runs }, seconds(clock));
+        const versions = versionKeys(await withRows(access, shown, runs, device), device);
         const root = await deviceRoot(source, access.meshId, device);
         try {
           return { content: await sealDeviceKeys(root, versions), versions: datesOf(versions) };

@@ -34,7 +34,7 @@ export function currentVersion(options: MapSigningOptions, fleetId: number, subj
   throw new SwarmkeepError(`fleet ${fleetId} has no active shard map`, {
     kind: "refused",
     code: "no-shard-map",
-    advice: `Ask its registrar to run \`swarmkeep shards generate --fleet ${fleetId}\`. For the fleet's first version, it should add --joint and --owner.`,
+    advice: `Ask its registrar to run \`swarmkeep shards generate --fleet ${fleetId}\`. For the fleet's first version, it should add --owner.`,
     details: { fleetId, subject },
   });
 }

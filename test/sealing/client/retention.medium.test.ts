@@ -19,8 +19,8 @@ describe("sealed data", () => {
     textOf(world.shards.open([data], { offline }));
   const byMaster = (data: Uint8Array): Promise<string> => world.withMaster((master) => textOf(master.open([data])));
 
-  it("keeps sealed data readable across key versions for 90 days, or longer once resealed", async () => {
-    await world.generate();
+  it("keeps sealed data readable across key versions for a chosen retention, or longer once resealed", async () => {
+    await world.generate({ retainSeconds: 90 * DAY });
     const text = "x".repeat(CHUNK_LENGTH + 1);
     const first = await world.seal(text);
     const { validUntil, graceSeconds } = await world.shards.map();

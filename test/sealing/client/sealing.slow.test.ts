@@ -113,7 +113,7 @@ describe("sealed data", () => {
   });
 
   it("outlasts a pause by a week after the first warning, which a jump of the chain's time does not shorten", async () => {
-    await world.generate();
+    await world.generate({ retainSeconds: 90 * DAY });
     const { data } = await world.seal("old");
     const jump = () => world.holders.mesh.on.networkHelpers.time.increase(100 * DAY);
     for (const pass of [jump, jump, () => world.passOnChain(5 * DAY)]) {
@@ -128,7 +128,7 @@ describe("sealed data", () => {
   });
 
   it("keeps its key through a jump during the notice, also on a chain with a block each second", async () => {
-    await world.generate();
+    await world.generate({ retainSeconds: 90 * DAY });
     const { data } = await world.seal("old");
     const { networkHelpers: chain } = world.holders.mesh.on;
     await chain.time.increase(85 * DAY);

@@ -349,7 +349,7 @@ describe("stolen secrets of shards and sealing", () => {
       expect(await byMaster(data)).to.equal("between");
     });
 
-    it("keeps a missed version for the default retention, although all known ones have none", async () => {
+    it("a restored registrar keeps the key of a missed version until somebody confirms its date", async () => {
       await world.generate({ retainSeconds: 0 });
       const goBack = await backedUp();
       await world.generate({ retainSeconds: 90 * DAY });
@@ -360,6 +360,13 @@ describe("stolen secrets of shards and sealing", () => {
       expect(await byMaster(data)).to.equal("missed");
       world.holders.onDelivery = () => Promise.reject(new Error("away"));
       for (const days of [85, 9]) {
+        await world.passOnChain(days * DAY);
+        await daemonStep();
+      }
+      expect(await byMaster(data)).to.equal("missed");
+      world.holders.onDelivery = () => undefined;
+      await world.generate({ retainSeconds: 90 * DAY });
+      for (const days of [1, 8]) {
         await world.passOnChain(days * DAY);
         await daemonStep();
       }

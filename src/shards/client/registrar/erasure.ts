@@ -5,9 +5,10 @@ import { type RetentionEnding, giveNotice, readChainMoment } from "./erasure-not
 import { type Run, keptRuns } from "./shard-folder.js";
 import { endOf, eraseVersions, readRetention, retireChain, saveRetention } from "./shard-retention.js";
 import type { Generator } from "./shard-runs.js";
+import { erasableVersions } from "./unchosen-ends.js";
 
 /**
- * Erases the keys of versions whose retention and notice are over, and a chain that earlier software has kept. The
+ * Erases the keys of versions whose chosen retention and notice are over, and a chain that earlier software has kept. The
  * caller holds the fleet's lock.
  * @param warn called if a notice begins, or before keys are erased
  */
@@ -29,7 +30,7 @@ export async function eraseDue(
     if (!isStored) await saveRetention(access, retention);
     await retireChain(access, key, newest);
     const versions = [];
-    for (const { version, until } of key.versions) {
+    for (const { version, until } of await erasableVersions({ ledger, folder }, retention, now.time)) {
       const isOpenEnded = version === newest.version && until === WHILE_IN_FORCE;
       const end = isOpenEnded ? await endWithoutSuccessor(ledger, newest, now.time) : until;
       if (end !== undefined) versions.push({ version, until: end });

@@ -12,8 +12,8 @@ import { retainedUntil } from "../../keys/retention.js";
 import type { Run } from "./shard-folder.js";
 
 /**
- * Returns the secret and the end of retention of such a version. The registrar set no retention, so the default starts
- * when the version is first retained, or at its `end` if that is later.
+ * Returns the secret and the end of retention of such a version. The registrar set no retention, so its 90 days
+ * count only once somebody confirms them. They start when it is first retained, or at its `end` if that is later.
  * @param known what the fleet's key already has of the version
  */
 export function adoptedVersion(

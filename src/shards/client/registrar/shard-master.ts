@@ -203,7 +203,7 @@ async function requireMaster(registrar: RegistrarFolder, pin?: () => Promise<str
     kind: "usage",
     code: "no-shard-master",
     advice:
-      "Joint shards need none: run `swarmkeep shards generate --joint --fleet NUMBER --owner KEY`. For keys that this registrar generates and knows, create one with `swarmkeep shards init`.",
+      "Joint shards need none: run `swarmkeep shards generate --fleet NUMBER --owner KEY`. For keys that this registrar generates and knows, create one with `swarmkeep shards init`.",
     details: { path: pathOf(registrar) },
   });
 }

@@ -13,7 +13,7 @@ import { type MapName, MAXIMUM_IDS } from "../../core/messages.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type PlacedEntry, type ShardEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";
 import { holdersOf } from "../../keys/placement.js";
-import { DEFAULT_RETAIN_SECONDS, retentionOf } from "../../keys/retention.js";
+import { MAXIMUM_RETAIN_SECONDS, retentionOf } from "../../keys/retention.js";
 import type { Scheme } from "../../keys/splitting.js";
 import { newestVersion } from "./newest-version.js";
 import { isOfMaster } from "./restored-key.js";
@@ -31,7 +31,7 @@ import {
 import { openHolders } from "./shard-holders.js";
 import { type Wanted, goodCopies } from "./shard-keeping.js";
 import { type Generator, countOf, deviceAt, entryIdOf } from "./shard-runs.js";
-import { FIRST_SETTINGS, settingsOfRun } from "./shard-settings.js";
+import { FIRST_SETTINGS, choiceOf, settingsOfRun } from "./shard-settings.js";
 import { readMeshState } from "../../../committee/client/mesh-state.js";
 
 /** Entries that are fetched over one set of connections. */
@@ -51,6 +51,11 @@ export interface VersionInForce {
   readonly isRecovered: boolean;
   /** The version's retention in seconds, if it exceeds that of `order` because no holder has confirmed it. */
   readonly unconfirmedSeconds: number | undefined;
+}
+
+/** Whether a fleet has no version yet, and this folder has not begun one in the registrar's way. */
+export async function isWithoutShards({ ledger, folder }: Generator, fleetId: number): Promise<boolean> {
+  return (await newestVersion(ledger, fleetId)) === 0 && (await keptRuns(folder, fleetId)).length === 0;
 }
 
 /**
@@ -111,8 +116,10 @@ async function postedRun({ ledger, folder }: Generator, name: MapName): Promise<
   const earlier = (projection.fleets.get(BigInt(fleetId))?.batches ?? []).filter(
     (one) => one.blockNumber <= blockNumber,
   );
+  const settings = known === undefined ? FIRST_SETTINGS : settingsOfRun(known);
   return {
-    ...(known === undefined ? FIRST_SETTINGS : settingsOfRun(known)),
+    ...settings,
+    ...choiceOf(settings),
     fleetId,
     subject: 0,
     version,
@@ -167,14 +174,14 @@ async function fetchedRetention(
   posted: Run,
   entry: ShardEntry,
 ): Promise<Pick<Run, "retainSeconds" | "nextRetainSeconds">> {
-  const [own, retainSeconds] = [posted.retainSeconds ?? DEFAULT_RETAIN_SECONDS, retentionOf(entry.salt)];
-  const fetched = retainSeconds ?? DEFAULT_RETAIN_SECONDS;
+  const [own, retainSeconds] = [posted.retainSeconds ?? MAXIMUM_RETAIN_SECONDS, retentionOf(entry.salt)];
+  const fetched = retainSeconds ?? 0;
   const access = { ...generator, meshId: generator.ledger.mesh.meshId };
-  const isInherited = fetched === own || (fetched > own && (await isOfMaster(access, posted, entry)));
+  const isInherited = retainSeconds === own || (fetched > own && (await isOfMaster(access, posted, entry)));
   return { retainSeconds, ...(!isInherited && { nextRetainSeconds: own }) };
 }
 
-function unconfirmedRetention({ retainSeconds = DEFAULT_RETAIN_SECONDS, nextRetainSeconds }: Run): number | undefined {
+function unconfirmedRetention({ retainSeconds = 0, nextRetainSeconds }: Run): number | undefined {
   return retainSeconds > (nextRetainSeconds ?? Infinity) ? retainSeconds : undefined;
 }
 

@@ -31,7 +31,7 @@ import {
   stepChain,
   MAXIMUM_CHAIN_STEPS,
 } from "../../keys/fleet-key.js";
-import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../keys/retention.js";
+import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS, retainedUntil } from "../../keys/retention.js";
 import { wrapKeys } from "../../keys/envelope.js";
 import { joinPieces, splitStream, streamLength } from "../../keys/splitting.js";
 import { adoptedVersion, recomputedChain, writeMissingRows } from "./no-opening-keys.js";
@@ -89,20 +89,21 @@ export async function readRetention(
   const runs = (await keptRuns(folder, fleetId)).filter((run) => run.subject === 0 && run.isOnLedger);
   const next = Math.max(runs.at(-1)?.version ?? 0, newest ?? 0) + 1;
   const stored = (await readStored(sealer, folder, fleetId)) ?? { next, chain: newChain(), versions: [] };
-  // The settings of versions that a restored folder has missed are unknown: the longest known retention applies,
-  // and at least the default.
-  const longest = Math.max(DEFAULT_RETAIN_SECONDS, ...runs.map((run) => settingsOfRun(run).retainSeconds ?? 0));
+  // The settings of versions that a restored folder has missed are unknown. They get the longest known retention and at
+  // least 90 days, which counts only once somebody confirms it (unchosen-ends.ts).
+  const known = runs.map((run) => settingsOfRun(run).retainSeconds ?? MAXIMUM_RETAIN_SECONDS);
+  const longest = Math.max(DEFAULT_RETAIN_SECONDS, ...known);
   const until = retainedUntil(Math.max(now, ...runs.map(endOf)), longest);
   // A larger gap ends the chain. That is left to `beginVersion`, which warns, or to a replacement of the chain.
   const retained = newest === undefined && isOutOfReach(stored, next) ? stored : advanced(stored, next, until);
   const versions = new Map(retained.versions.map((one) => [one.version, one]));
   for (const run of runs) {
     const { version, retainSeconds } = run;
-    const known = versions.get(version);
+    const own = versions.get(version);
     const kept =
       retainSeconds === undefined
-        ? adoptedVersion(known, endOf(run), now)
-        : known && { until: retainedUntil(endOf(run), retainSeconds), secret: known.secret };
+        ? adoptedVersion(own, endOf(run), now)
+        : own && { until: retainedUntil(endOf(run), retainSeconds), secret: own.secret };
     // Skip a version whose secret existed only in another copy of the folder, and cannot be recovered.
     if (kept !== undefined) versions.set(version, { version, ...kept, envelopes: NO_ROWS });
   }
@@ -313,7 +314,7 @@ export function noVersion(fleetId: number): SwarmkeepError {
   return new SwarmkeepError(`this data folder has no version of the shards of fleet ${fleetId}`, {
     kind: "usage",
     code: "no-shard-version",
-    advice: `For a fleet without shards, run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\`; the owner's key then opens its data. Only versions of --no-joint from this data folder have holders and delegated keys.`,
+    advice: `For a fleet without shards, run \`swarmkeep shards generate --fleet ${fleetId} --owner KEY\`; the owner's key then opens its data. Only versions of --no-joint from this data folder have holders and delegated keys.`,
     details: { fleetId },
   });
 }

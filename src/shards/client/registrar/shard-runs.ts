@@ -19,7 +19,7 @@ import { EntryTree, encodePlacedEntry, entryLeaf } from "../../keys/entry.js";
 import { type FleetKey, openingKey, wipeFleetKey } from "../../keys/fleet-key.js";
 import { type GeneratedDevice, generateDevice } from "../../keys/generate.js";
 import { MAXIMUM_ONE_TIME_KEYS } from "../../core/joint/settings.js";
-import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS } from "../../keys/retention.js";
+import { MAXIMUM_RETAIN_SECONDS } from "../../keys/retention.js";
 import { signingMaster } from "../../keys/root-signature.js";
 import { checkSharing } from "../../keys/splitting.js";
 import { type MeshLedger, blockTime, assertNotMoving } from "../../../committee/client/ledger.js";
@@ -52,7 +52,8 @@ import {
 } from "./shard-holders.js";
 import { beginVersion, eraseVersions, readRetention, removeRows, retireChain, secretOf } from "./shard-retention.js";
 import { fleetRecipients, rootRows } from "./shard-roots.js";
-import { MAXIMUM_VALID_SECONDS, ROTATE_AT, checkRanges } from "./shard-settings.js";
+import { MAXIMUM_VALID_SECONDS, ROTATE_AT, checkRanges, choiceOf } from "./shard-settings.js";
+import { erasableVersions } from "./unchosen-ends.js";
 import { batchesOfFleet } from "../../../committee/client/mesh-state.js";
 
 /** Devices in one chunk. */
@@ -120,7 +121,9 @@ export async function generateShards(
   const key = await beginVersion(access, run, now.time, () =>
     onEnding({ fleetId: order.fleetId, erasedNow: [], erasedNext: [], freshChainAt: version }),
   );
-  const erased = await giveNotice(folder, run, key.versions, now, onEnding);
+  const runs = (await keptRuns(folder, order.fleetId)).filter(({ subject, isOnLedger }) => subject === 0 && isOnLedger);
+  const erasable = await erasableVersions(generator, { key, runs }, now.time, run);
+  const erased = await giveNotice(folder, run, erasable, now, onEnding);
   // A new run truncates the entries, so an earlier run of this version must not remain to be resumed.
   await saveRun(path, run);
   const entries = await openEntryFile(path, run);
@@ -230,8 +233,8 @@ async function newRun({ ledger }: Generator, order: ShardSettings, version: numb
     });
   }
   const begun = { subject: 0, version, validFrom: 0, root: "", generated: 0, placed: 0, isOnLedger: false };
-  const { retainSeconds = DEFAULT_RETAIN_SECONDS } = order;
-  return { ...order, ...begun, retainSeconds, holders: toHex0x(encodeHolders(holders)), devices };
+  const { retainSeconds = MAXIMUM_RETAIN_SECONDS } = order;
+  return { ...order, ...begun, ...choiceOf(order), retainSeconds, holders: toHex0x(encodeHolders(holders)), devices };
 }
 
 interface Work {

@@ -2,7 +2,7 @@
  * Automatic rotation and maintenance of shards. Creates the next version before the current one ends, or immediately if
  * that was shortened or invalidated or devices joined the fleet, or the master was replaced. Answers requests for
  * device roots. Challenges holders to return sample shards, and
- * replaces one that fails twice in a row. Erases keys whose retention is over, also while rotations fail.
+ * replaces one that fails twice in a row. Erases keys whose chosen retention is over, also while rotations fail.
  * A joint version needs only its renewal.
  */
 import { fromHex0x, toHex0x } from "../../../base/encoding/hex.js";
@@ -20,7 +20,8 @@ import { isOfFormerMaster } from "./carried-key.js";
 import { answerRootRequests } from "./root-answers.js";
 import { type Master, openMaster } from "./shard-master.js";
 import { checkHolders, replaceHolders } from "./shard-keeping.js";
-import { type VersionInForce, versionInForce } from "./shard-recovery.js";
+import { type VersionInForce, isWithoutShards, versionInForce } from "./shard-recovery.js";
+import { noVersion } from "./shard-retention.js";
 import type { RetentionEnding } from "./erasure-notices.js";
 import { type Generator, devicesOf, generateShards } from "./shard-runs.js";
 import { ROTATE_AT, type SettingsChanges, nextSettings } from "./shard-settings.js";
@@ -149,6 +150,8 @@ async function look(
     watch.version = posted.version;
     return onEvent({ event: "joint-renewed", posted });
   }
+  // Only `shards generate` chooses a fleet's way.
+  if (await isWithoutShards(generator, fleetId)) throw noVersion(fleetId);
   const inForce = await versionInForce(generator, fleetId);
   if (inForce !== undefined) report(inForce, watch, onEvent);
   if (

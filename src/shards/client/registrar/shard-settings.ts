@@ -1,5 +1,6 @@
 /** Settings of a fleet's next version: those of the version in force, except where the registrar gives others. */
 import { DEFAULT_ONE_TIME_KEYS } from "../../keys/one-time-keys.js";
+import { DEFAULT_RETAIN_SECONDS } from "../../keys/retention.js";
 import { SCHEME } from "../../keys/splitting.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { KEY_TYPE } from "../../../base/statements/cose.js";
@@ -24,11 +25,21 @@ export const FIRST_SETTINGS: Omit<ShardSettings, "fleetId"> = {
 
 export type SettingsChanges = Pick<ShardSettings, "fleetId"> & Partial<ShardSettings>;
 
+/** Whether a retention in a run is certainly not the former default of 90 days, which nobody has chosen. */
+export function isKnownRetention({ isRetentionChosen }: Run, seconds: number | undefined): boolean {
+  return seconds !== undefined && (seconds !== DEFAULT_RETAIN_SECONDS || isRetentionChosen === true);
+}
+
+/** Returns the mark that a run needs for `isKnownRetention`, if its settings have 90 days. */
+export function choiceOf({ retainSeconds }: Partial<ShardSettings>): Pick<Run, "isRetentionChosen"> {
+  return retainSeconds === DEFAULT_RETAIN_SECONDS ? { isRetentionChosen: true } : {};
+}
+
 /** Returns the settings that a version passes on to the next one. */
 export function settingsOfRun(run: Run): ShardSettings {
   const { fleetId, scheme, threshold, shards, replicas, oneTimeKeys, oneTimeType, validSeconds, graceSeconds } = run;
   const retainSeconds = run.nextRetainSeconds ?? run.retainSeconds;
-  const times = { validSeconds, graceSeconds, ...(retainSeconds !== undefined && { retainSeconds }) };
+  const times = { validSeconds, graceSeconds, ...(isKnownRetention(run, retainSeconds) && { retainSeconds }) };
   return { fleetId, scheme, threshold, shards, replicas, oneTimeKeys, oneTimeType, ...times };
 }
 

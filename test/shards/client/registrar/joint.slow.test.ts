@@ -79,7 +79,7 @@ describe("a registrar of joint shards", () => {
     saveOwnOrder(await session.registrar.folder.folder("shards"), { version, order: ORDER, followsOthers: false });
 
   it("posts a version without a master, and keeps its way and settings", async () => {
-    const { stdout, stderr } = await run(`${JOINT} --fleet 1 --period 1h --turns 2`);
+    const { stdout, stderr } = await run(`generate --owner ${OWNER} --fleet 1 --period 1h --turns 2`);
     expect(stdout, stderr).to.match(/approve-shard-master \w{72} --fleet 1\n/);
     const kept = { version: 2, joint: true, owner: OWNER, periodSeconds: 3_600, turns: 2, oneTimeKeys: 8 };
     expect(await shards("generate --one-time-keys 8")).to.include(kept);
@@ -99,7 +99,9 @@ describe("a registrar of joint shards", () => {
   it("refuses orders that no device could use", async () => {
     for (const [line, code] of [
       ["generate --joint", "owner-needed"],
-      [`generate --owner ${OWNER}`, "option-unused"],
+      ["generate", "owner-needed"],
+      ["generate --shards 5", "option-unused"],
+      [`generate --no-joint --owner ${OWNER}`, "option-unused"],
       [`${JOINT} --period 9s`, "bad-duration"],
       [`${JOINT} --turns 0`, "bad-number"],
       [`${JOINT} --one-time-keys 0`, "bad-order"],

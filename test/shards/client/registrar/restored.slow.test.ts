@@ -247,12 +247,12 @@ describe("a registrar's shards over time", () => {
     expect({ ...JSON.parse(stdout), code }).to.deep.include({ code: 0, publicKey: second, fleets });
   });
 
-  it("advises joint shards at a first version, and says which keys open data after the change", async () => {
+  it("a fleet gets the registrar's way only on request, keeps it, and is told which keys open data after a change", async () => {
     const run = (line: string) => swarmkeepInProcess(words(line));
-    const generated = await run("generate --one-time-keys 1");
-    expect(generated.code).to.equal(0);
-    expect(generated.stderr).to.contain("shards generate --joint --fleet 1");
-    expect((await run("generate")).stderr).to.equal("");
+    expect((await run("generate --one-time-keys 1")).stderr).to.match(/owner-needed[^]*--no-joint/);
+    expect(await run("generate --no-joint --one-time-keys 1")).to.include({ code: 0, stderr: "" });
+    expect(await run("generate")).to.include({ code: 0, stderr: "" });
+    expect((await run(`generate --owner ${first}`)).stderr).to.contain("option-unused");
     expect((await run(`generate --joint --owner ${first}`)).stderr).to.contain("open no data from version 3 on");
     const { stdout } = await run(`delegate --out ${join(top, "delegated")}`);
     expect(stdout).to.contain("only with the owner's key").and.not.contain("later versions");

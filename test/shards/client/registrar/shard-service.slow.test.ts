@@ -72,6 +72,12 @@ describe("the daemon of a fleet's shards", () => {
 
   const shards = () => world.mesh.shards.connect(world.mesh.registrar);
   const addDevice = () => world.mesh.fleets.connect(world.mesh.registrar).appendBatch(1, word(3), 512, 1);
+  /** Leaves a fleet's first version unfinished, for the daemon to continue. */
+  async function begin(fleetId: number): Promise<void> {
+    world.onDelivery = () => Promise.reject(new Error("interrupted"));
+    await world.generate({ ...SMALL, fleetId }).catch(() => undefined);
+    world.onDelivery = () => undefined;
+  }
   async function backup(): Promise<string> {
     const path = join(await scratchFolder(), "backup");
     await cp(world.path, path, { recursive: true });
@@ -96,7 +102,13 @@ describe("the daemon of a fleet's shards", () => {
     });
   });
 
+  it("a daemon creates no first version, since that would choose the registrar's way", async () => {
+    expect(await serve(await world.turns(1)).catch((error) => error.code)).to.equal("no-shard-version");
+    expect(await shards().latestVersion(1, 0)).to.equal(0n);
+  });
+
   it("ignores a version number that the contract reports without a map or an event", async () => {
+    await begin(1);
     const turn = await world.turns(1);
     // After a move, the contract reports versions that a former registrar posts at the predecessor.
     const raised = { latestVersion: async () => 9n };
@@ -112,6 +124,7 @@ describe("the daemon of a fleet's shards", () => {
   });
 
   it("reports a version that exceeds its daily fees, and publishes it under a higher limit", async () => {
+    await begin(1);
     const refusal = await serve(await world.turns(1, world.path, 1n), 1, SMALL).catch((error) => error);
     expect(refusal.advice).to.include("`swarmkeep shards run` with `--daily-fees");
     expect(await shards().latestVersion(1, 0)).to.equal(0n);
@@ -119,6 +132,7 @@ describe("the daemon of a fleet's shards", () => {
   });
 
   it("submits a finished version again if its map may have been sent, whatever the new settings", async () => {
+    await begin(1);
     const turn = await world.turns(1);
     const pending: Call[] = [];
     const send = (call: Call): Promise<never> => (pending.push(call), Promise.reject(new Error("killed")));
@@ -138,7 +152,7 @@ describe("the daemon of a fleet's shards", () => {
     await addDevice();
     const turn = await world.turns(1, old);
     const events = await serve(turn);
-    expect(namesOf(events)).to.deep.equal(["version-recovered", "retention-ending", "rotated"]);
+    expect(namesOf(events)).to.deep.equal(["version-recovered", "rotated"]);
     expect(events[0]).to.have.deep.property("run", { ...inForce, isFetched: true });
     expect(settingsOfRun(lastRun(events))).to.deep.equal(YEAR);
 
@@ -227,12 +241,13 @@ describe("the daemon of a fleet's shards", () => {
       ...YEAR,
       oneTimeKeys: 1,
       oneTimeType: KEY_TYPE.ed25519,
-      retainSeconds: 90 * 86_400,
+      retainSeconds: 36_500 * 86_400,
     });
   });
 
   it("lets commands and another fleet's daemon finish in the middle of its rotation", async () => {
     await world.generate(SMALL);
+    await begin(2);
     await addDevice();
     let resume = (): void => undefined;
     const paused = new Promise<void>((resolve) => (resume = resolve));

@@ -149,7 +149,7 @@ export function nextJointOrder(
     throw new SwarmkeepError(`joint shards need the public key of the owner of fleet ${fleetId}`, {
       kind: "usage",
       code: "owner-needed",
-      advice: `Run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\` with the public key that the owner has from \`swarmkeep shards owner-key\`.`,
+      advice: `Run \`swarmkeep shards generate --joint --fleet ${fleetId} --owner KEY\` with the public key that the owner has from \`swarmkeep shards owner-key\`. With --no-joint instead, this registrar generates the keys, and so knows them.`,
       details: { fleetId },
     });
   }

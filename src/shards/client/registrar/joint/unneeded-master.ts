@@ -1,7 +1,8 @@
 /** Lets a joint fleet's commands run without a master, and without the PIN of its token. */
 import { hasCode } from "../../../../base/runtime/errors.js";
-import { withLedger } from "../../../../committee/client/ledger.js";
+import { type MeshLedger, withLedger } from "../../../../committee/client/ledger.js";
 import type { RegistrarFolder } from "../../../../fleet/registrar-folder.js";
+import { newestVersion } from "../newest-version.js";
 import { type Master, openMaster } from "../shard-master.js";
 import { readOwnOrder } from "./order.js";
 import { newestJoint } from "./versions.js";
@@ -9,7 +10,7 @@ import { newestJoint } from "./versions.js";
 /**
  * Returns the master for work on a fleet. For a joint fleet it is opened at its first use, which is the erasure of keys
  * from before the change, or a return to the registrar's way.
- * @throws the errors of `openMaster`, unless the fleet is joint
+ * @throws the errors of `openMaster`, unless the fleet is joint or has no shards
  */
 export async function masterFor(registrar: RegistrarFolder, fleetId: number, becomesJoint = false): Promise<Master> {
   if (becomesJoint || (await readOwnOrder(registrar.folder.file("shards"), fleetId))) return onDemand(registrar);
@@ -17,7 +18,9 @@ export async function masterFor(registrar: RegistrarFolder, fleetId: number, bec
     return await openMaster(registrar);
   } catch (error) {
     if (!hasCode(error, "no-shard-master")) throw error;
-    if (await withLedger(registrar.mesh, (ledger) => newestJoint(ledger, fleetId))) return onDemand(registrar);
+    const needsNone = async (ledger: MeshLedger): Promise<boolean> =>
+      (await newestVersion(ledger, fleetId)) === 0 || (await newestJoint(ledger, fleetId)) !== undefined;
+    if (await withLedger(registrar.mesh, needsNone)) return onDemand(registrar);
     throw error;
   }
 }
