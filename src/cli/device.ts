@@ -19,6 +19,7 @@ export function register(group: Command): void {
       "fleet to add it to; by default the one that this command has founded, with the group `single` below the grant's",
     )
     .option("--allow-overlap", "found a fleet even if its --scope equals, contains or lies within another fleet's")
+    .option("--new-fleet", "found a fleet even if the registrar's folder lacks one of its fleets")
     .action(
       action<NewDeviceOptions>(async (context, options, name = "") => {
         const { newDevice } = await loaded("device new", () => import("../local/new-device.js"));

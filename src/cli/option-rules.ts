@@ -44,10 +44,13 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   ],
   "validator exit": [beside("former", "abandoned")],
   "validator withdraw": [beside("former", "abandoned")],
-  "device new": [beside("allow-overlap", "fleet")],
+  "device new": [beside("allow-overlap new-fleet", "fleet")],
   "fleet init": [beside("copy-of", "scope indexes"), without("lifetime", "scope indexes")],
   "fleet add": [
-    without("column sheet encoding dry-run scope allow-overlap lifetime class lasting-name grant quota", "inventory"),
+    without(
+      "column sheet encoding dry-run scope allow-overlap new-fleet lifetime class lasting-name grant quota",
+      "inventory",
+    ),
   ],
   "fleet provision": [
     harmless(without("sheet encoding", "inventory public-keys csr")),

@@ -97,6 +97,8 @@ export interface FleetOptions {
   readonly scope?: string;
   /** Founds the fleet even if its group equals, contains or lies within that of another fleet. */
   readonly allowOverlap?: boolean;
+  /** Founds the fleet even if another one has devices with these names, or the registrar's folder lacks a fleet. */
+  readonly newFleet?: boolean;
   /** Lifetime of the devices' certificates, at least 60 s; by default enough for the mesh's outage budget. */
   readonly lifetimeSeconds?: number;
   /** Certificates for each device in each period; 4 by default. */

@@ -21,6 +21,7 @@ import { type BatchFolder, openBatchFolder } from "../fleet/batch-folder.js";
 import { eraseHandedOver } from "../fleet/delivered-keys.js";
 import { provisionBatch, rebaseBatch } from "../fleet/factory.js";
 import { grantInForce, grantsAndFleets } from "../fleet/grants.js";
+import { expectNewFleet } from "../fleet/new-fleet.js";
 import { nextBase, registerFleet } from "../fleet/registrar.js";
 import { type RegistrarFolder, batchesFolder } from "../fleet/registrar-folder.js";
 import { expectSeparateFleet } from "../fleet/shared-scopes.js";
@@ -41,8 +42,13 @@ const SERVERS = 64;
 /** The quota is the highest that the revocation list supports for certificates of a day, with periods of an hour. */
 const TERMS = { quota: 8, graceSeconds: 366 * DAY, joinMethods: JOIN_METHOD_BITS["identity-key"] };
 const CREDENTIAL_SECONDS = { lifetime: 365 * DAY, leastLeft: 30 * DAY } as const;
+/** The option of `fleet register` that overrides each refusal. */
+const OVERRIDES: Readonly<Record<string, string>> = {
+  "scope-overlap": "--allow-overlap",
+  "fleet-missing": "--new-fleet",
+};
 /** Errors that must not abort the start, because fixing them requires a running mesh. */
-const GRANT_ERRORS: readonly string[] = ["no-grant", "grant-used-up", "grant-cancelled", "scope-overlap"];
+const GRANT_ERRORS: readonly string[] = ["no-grant", "grant-used-up", "grant-cancelled", ...Object.keys(OVERRIDES)];
 
 export interface LocalAcme {
   readonly directory: string;
@@ -59,7 +65,7 @@ export interface LocalAcme {
 
 /**
  * Sets up ACME: registers the fleet of servers, and provides a credential for it.
- * @returns undefined if the fleet of servers has no grant, or would overlap another fleet
+ * @returns undefined if the fleet of servers has no grant, would overlap another fleet, or may repeat a missing one
  */
 export async function provideAcme(
   local: LocalMesh,
@@ -73,8 +79,8 @@ export async function provideAcme(
       batch = await serversOf(local, registrar, granted);
     } catch (error) {
       if (!(error instanceof SwarmkeepError && GRANT_ERRORS.includes(error.code))) throw error;
-      const remedy = `; to allow that, run \`swarmkeep fleet register ${SERVERS_BATCH} --allow-overlap --rebase\`, and start again`;
-      const detail = `left out: ${error.message} (${error.code})${error.code === "scope-overlap" ? remedy : ""}`;
+      const remedy = `; to allow that, run \`swarmkeep fleet register ${SERVERS_BATCH} ${OVERRIDES[error.code]} --rebase\`, and start again`;
+      const detail = `left out: ${error.message} (${error.code})${error.code in OVERRIDES ? remedy : ""}`;
       return { detail, value: undefined };
     }
     const { keyId, hmacKey } = await credentialOf(local, registrar, batch);
@@ -138,6 +144,7 @@ export async function serversOf(
   }
   const batch = made.facts.base === base ? made : await rebaseBatch(made, base, context);
   const { scope } = batch.facts;
+  await expectNewFleet(ledger, { account: registrar.address, folder: registrar.folder.path }, { first: batch });
   if (!(await isBelowWholeGrant(ledger, registrar.address, scope)))
     await expectSeparateFleet(ledger, [scope], batch.facts);
   const wanted = { ...TERMS, maximumLifetime: batch.facts.lifetimeSeconds, scopes: [scope] };

@@ -33,6 +33,7 @@ export interface NewDeviceOptions {
   readonly scope?: string;
   readonly fleet?: string;
   readonly allowOverlap?: boolean;
+  readonly newFleet?: boolean;
 }
 
 /**
@@ -40,7 +41,7 @@ export interface NewDeviceOptions {
  */
 export async function newDevice(
   caller: CommandContext,
-  { scope, fleet, allowOverlap = false }: NewDeviceOptions,
+  { scope, fleet, allowOverlap = false, newFleet = false }: NewDeviceOptions,
   name: string,
 ): Promise<void> {
   checkedContextName(name);
@@ -67,7 +68,7 @@ export async function newDevice(
   const { wanted, words } = await withSharedRegistrar(registrar, (opened) =>
     withLedger(opened.mesh, async (ledger) => {
       await expectUndissolved(ledger);
-      return placeFor(ledger, opened, { batch, isNew, scope, fleetId, allowOverlap });
+      return placeFor(ledger, opened, { batch, isNew, scope, fleetId, allowOverlap, newFleet });
     }),
   );
   if (isNew) {

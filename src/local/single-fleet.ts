@@ -4,6 +4,7 @@ import { openBatchFolder } from "../fleet/batch-folder.js";
 import { policyOf } from "../fleet/fleet-policy.js";
 import { grantsAndFleets } from "../fleet/grants.js";
 import { knownBatches } from "../fleet/inventory/known-batches.js";
+import { expectNewFleet } from "../fleet/new-fleet.js";
 import { type RegistrarFolder, batchesFolder } from "../fleet/registrar-folder.js";
 import { expectSeparateFleet } from "../fleet/shared-scopes.js";
 import { batchPath } from "../registrar/batches.js";
@@ -19,19 +20,21 @@ export interface DeviceOrder {
   readonly scope: string | undefined;
   readonly fleetId: number | undefined;
   readonly allowOverlap: boolean;
+  readonly newFleet?: boolean;
 }
 
 /**
  * Returns the device's scope, and the words of `swarmkeep fleet` that register its batch.
- * @throws SwarmkeepError `no-grant`, `no-such-fleet`, `scope-overlap`
+ * @throws SwarmkeepError `no-grant`, `no-such-fleet`, `fleet-missing`, `scope-overlap`
  */
 export async function placeFor(
   ledger: MeshLedger,
   registrar: RegistrarFolder,
-  { batch, isNew, scope, fleetId, allowOverlap }: DeviceOrder,
+  { batch, isNew, scope, fleetId, allowOverlap, newFleet = false }: DeviceOrder,
 ): Promise<{ readonly wanted: string; readonly words: readonly string[] }> {
   const { address } = registrar;
-  const facts = isNew ? undefined : (await openBatchFolder(batchPath(registrar, batch))).facts;
+  const first = isNew ? undefined : await openBatchFolder(batchPath(registrar, batch));
+  const facts = first?.facts;
   const usual = async (): Promise<string> =>
     fleetId === undefined
       ? ownScope(await firstGranted(ledger, address), SINGLE)
@@ -39,10 +42,11 @@ export async function placeFor(
   const wanted = facts?.scope ?? scope ?? (await usual());
   const fleet = fleetId ?? facts?.registered?.fleetId ?? (await foundedFleet(ledger, registrar, wanted));
   if (fleet !== undefined) return { wanted, words: ["append", batch, "--fleet", String(fleet)] };
+  if (!newFleet) await expectNewFleet(ledger, { account: address, folder: registrar.folder.path }, { first });
   const isAllowed = allowOverlap || (await isBelowWholeGrant(ledger, address, wanted));
   // Before the batch is written, since a repetition with another scope would keep this one.
   if (!isAllowed) await expectSeparateFleet(ledger, [wanted], facts);
-  return { wanted, words: foundingWords(batch, isAllowed) };
+  return { wanted, words: [...foundingWords(batch, isAllowed), ...(newFleet ? ["--new-fleet"] : [])] };
 }
 
 /** Returns the newest fleet with a scope that `device new` has founded, and that is still the registrar's. */

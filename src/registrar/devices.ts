@@ -13,7 +13,9 @@ import {
 import { deviceOfCertificate } from "../fleet/answers/validators-record.js";
 import type { RegistrarFolder } from "../fleet/registrar-folder.js";
 import { revokedAlready } from "../fleet/revocation.js";
+import { possibleCopy } from "./possible-copies.js";
 import { type Confined, type DeviceName, expectWhole, isWithin } from "./requests.js";
+import type { RegistrarSession } from "./session.js";
 
 export interface DeviceSearch extends Confined {
   /** Searches only this batch, which need not be registered. */
@@ -109,14 +111,18 @@ function despiteDamage(error: unknown, names: readonly DeviceName[], { withinFle
   return { devices: indexes.map((index) => ({ index, by: "index", device: undefined })), warnings: [warning] };
 }
 
-/** Returns the indexes of the named devices, each once. A list of indexes needs no search. */
+/** Returns the indexes of the devices to revoke, hold or release, each once. A list of indexes needs no search. */
 export async function findIndexes(
-  registrar: RegistrarFolder,
+  session: RegistrarSession,
   names: readonly DeviceName[],
   { withinFleets }: Confined,
 ): Promise<{ readonly indexes: readonly number[]; readonly warnings: readonly string[] }> {
   if (withinFleets === undefined && names.every((name) => typeof name === "number"))
     return { indexes: [...new Set(names.map(expectIndex))], warnings: [] };
-  const { devices, warnings } = await findDevices(registrar, names, { withinFleets });
-  return { indexes: [...new Set(devices.map(({ index }) => index))], warnings };
+  const { devices, warnings } = await findDevices(session.registrar, names, { withinFleets });
+  const copy = await possibleCopy(session, devices, { withinFleets });
+  return {
+    indexes: [...new Set(devices.map(({ index }) => index))],
+    warnings: [...warnings, ...(copy === undefined ? [] : [copy.message])],
+  };
 }

@@ -59,7 +59,7 @@ export function changeListing<T extends object>(
     expectDeviceCount(request);
     const { registrar } = session;
     const author = { name: authorOf(request), isUnnoted: false };
-    const { indexes, warnings } = await findIndexes(registrar, request.devices, request);
+    const { indexes, warnings } = await findIndexes(session, request.devices, request);
     const result = await queueOf(registrar).run(`${kind} ${author.name}`, () =>
       withLock(registrar, () => session.connected((connection) => work(connection, indexes, author))),
     );

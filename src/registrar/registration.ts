@@ -16,6 +16,7 @@ import {
   permitsCsr,
   policyOf,
 } from "../fleet/fleet-policy.js";
+import { expectNewFleet } from "../fleet/new-fleet.js";
 import {
   type FleetPolicy,
   type Registered,
@@ -92,6 +93,7 @@ export async function foundFleet(step: RegistrationStep, terms: FleetTerms): Pro
     expectSamePolicy(terms, policy, registered);
     return withSettings(step, known);
   }
+  if (terms.newFleet !== true) await expectNewFleet(ledger, turn, { first: batch });
   if (terms.allowOverlap !== true) await expectSeparateFleet(ledger, policy.scopes, batch.facts);
   if (terms.compactOnly !== true) await expectX509BeforeRegistration(ledger, policy);
   const grantId = terms.grant === undefined ? undefined : BigInt(terms.grant);

@@ -104,7 +104,13 @@ describe("a fleet with an appraisal policy", () => {
     await (await createRegistrarFolder(file("registrar"), PASSPHRASE, mesh.mesh, LIGHT_KDF)).close();
     await writeAccountKeystore(file("registrar/account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
     await writeFile(file("list"), "serial\nkiosk-1\n");
-    const list = [`--inventory=${file("list")}`, `--out=${file("tokens")}`, `--scope=${SCOPE}`, "--allow-overlap"];
+    const list = [
+      `--inventory=${file("list")}`,
+      `--out=${file("tokens")}`,
+      `--scope=${SCOPE}`,
+      "--allow-overlap",
+      "--new-fleet",
+    ];
     const added = JSON.parse(await asRegistrar("fleet", "add", "kiosks", ...list, "--json"));
     await setPolicy(machine.policy, Number(added.fleet));
     await machine.boot("good");
@@ -142,7 +148,9 @@ describe("a fleet with an appraisal policy", () => {
       /failed its attestation .* the measurement (pcr4|\S+boot-loader)[^]+Boot the approved/,
     );
 
-    await asRegistrar("revoke", "--hold", "--device=kiosk-1");
+    // By index, since this folder lacks the fleets of the other tests.
+    const { index } = JSON.parse(await asRegistrar("fleet", "show", "kiosk-1", "--json"));
+    await asRegistrar("revoke", "--hold", `--device=index:${index}`);
     await untilCause("registrar");
     const [, release = ""] = /`swarmkeep (revoke --release .*?)`/.exec((await onDevice("doctor")).stdout) ?? [];
     await asRegistrar(...release.split(" "));

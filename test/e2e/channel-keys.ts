@@ -32,7 +32,7 @@ export async function batchBeforeRotation(mesh: ScenarioMesh): Promise<() => Pro
   await said("fleet", "init", `--mesh=${mesh.meshFile}`, "--fast-keystore");
   await writeAccountKeystore(join(folder, "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
   await said("fleet", "provision", "lamps", "--pre-shared-keys=1", `--scope=${SCOPE}`, "--lifetime=1h");
-  await said("fleet", "register", "lamps", "--allow-overlap");
+  await said("fleet", "register", "lamps", "--allow-overlap", "--new-fleet");
   await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
   await said("fleet", "keys", "lamps");
   const [batch, first] = [await openBatchFolder(join(folder, "batches", "lamps")), await groupKeys.committee()];

@@ -76,11 +76,11 @@ describe("a fleet with common names and certificates of a year", () => {
     await writeAccountKeystore(file("registrar", "account.json"), PASSPHRASE, mesh.registrar, LIGHT_KDF);
     await grantNames(mesh, "--common-name", "meter_*");
     await provision("first", "Meter_A", "Meter_B");
-    expect(await refusal("register", "first", "--quota=100", "--allow-overlap"))
+    expect(await refusal("register", "first", "--quota=100", "--allow-overlap", "--new-fleet"))
       .to.match(/x509-not-offered/)
       .and.match(/--quota \d/);
     const registered = JSON.parse(
-      await succeed(fleet("register", "first", "--grace=1s", "--allow-csr", "--allow-overlap")),
+      await succeed(fleet("register", "first", "--grace=1s", "--allow-csr", "--allow-overlap", "--new-fleet")),
     ) as {
       fleet: number;
     };

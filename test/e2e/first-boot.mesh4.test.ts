@@ -80,7 +80,7 @@ describe("devices that make their key at first boot", () => {
     ...policy: string[]
   ): Promise<string> {
     const stderr = await provision(name, client, serials);
-    await done("registrar", "fleet", "register", name, "--allow-overlap", ...policy);
+    await done("registrar", "fleet", "register", name, "--allow-overlap", "--new-fleet", ...policy);
     await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
     return stderr;
   }
@@ -149,6 +149,7 @@ describe("devices that make their key at first boot", () => {
       "register",
       "gates",
       "--allow-overlap",
+      "--new-fleet",
       "--maximum-lifetime=2h",
     );
     await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());

@@ -75,7 +75,7 @@ describe("joint shards in a swarm of processes", function () {
     const serial = randomUUID();
     const [folder, tokens] = [file(serial), file(`${fleetName}.csv`)];
     await writeFile(file("list.csv"), `serial\n${serial}\n`);
-    const files = [`--inventory=${file("list.csv")}`, `--out=${tokens}`];
+    const files = [`--inventory=${file("list.csv")}`, `--out=${tokens}`, "--new-fleet"];
     const { fleet } = await run<Device>(registrar, `fleet add ${fleetName} --scope ${SCOPE}/${fleetName}`, ...files);
     const [, token = ""] = new RegExp(`^"${serial}","(.*)"`, "m").exec(await readFile(tokens, "utf8")) ?? [];
     await writeFile(file("token"), token, { mode: 0o600 });

@@ -32,7 +32,7 @@ import { PASSPHRASE, eventually } from "./waiting.js";
 
 const { code, hold, once, openRegistrar, provision, register, replace, revoke, show } = operations;
 /** The fleets of the shared mesh all have one scope. */
-const SHARING = { allowOverlap: true };
+const SHARING = { allowOverlap: true, newFleet: true };
 const DOMAIN = "cycle.test";
 
 describe("the life cycle of devices", () => {
@@ -245,11 +245,13 @@ describe("the life cycle of devices", () => {
     });
 
     it("a revoked device cannot be released, and a later batch takes its names", async () => {
-      await succeed(words("revoke", "--device=S-2", "--hold"));
+      // By index, since this folder lacks the fleets of the other tests.
+      const named = `--device=index:${(await operations.show(session, { device: "S-2" })).device.index}`;
+      await succeed(words("revoke", named, "--hold"));
       await provision(session, { batch: "spare", scope: SCOPE, devices: [row("S-2", "camera")], ...terms });
       const append = words("fleet", "append", "spare", `--fleet=${fleet}`);
       expect((await command(append).ended).stderr).to.contain("would both be");
-      await succeed(words("revoke", "--device=S-2"));
+      await succeed(words("revoke", named));
       expect((await command(words("revoke", "--device=S-2", "--release")).ended).stderr).to.contain('"code":"revoked"');
       await succeed(append);
       await settle();

@@ -97,7 +97,7 @@ describe("a factory line on a mesh", () => {
     session = await openRegistrar(path("registrar"), PASSPHRASE);
     const devices = [{ serialNumber: newName() }];
     await provision(session, { batch: "first", scope: SCOPE, lifetimeSeconds: 600, devices, firstBoot: "agent" });
-    ({ fleet } = await register(session, { batch: "first", terms: { allowOverlap: true } }));
+    ({ fleet } = await register(session, { batch: "first", terms: { allowOverlap: true, newFleet: true } }));
     await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
     await done("registrar", "fleet", "serials", `${fleet}`);
   });

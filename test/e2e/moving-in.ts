@@ -41,7 +41,7 @@ export async function followMovingIn(
     replaced: {
       "swarmkeep fleet": `swarmkeep --data ${registrar} fleet`,
       "grp:plant/moved": SCOPE,
-      "register moved": "register moved --allow-overlap",
+      "register moved": "register moved --allow-overlap --new-fleet",
     },
   };
   try {

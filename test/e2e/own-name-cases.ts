@@ -243,6 +243,7 @@ export function ownNameCases(given: () => NamedMesh): void {
         "--quota=8",
         "--allow-csr",
         "--allow-overlap",
+        "--new-fleet",
       );
       await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
       const columns = ["--name-column=fqdn", "--address-column=IP"];

@@ -256,7 +256,7 @@ withTool("curl", "profiles", () =>
     it("a killed fleet add writes no token, and a repetition without --profile keeps the chosen one", async () => {
       const [data, tokens] = [`--data=${join(mesh.folder, "registrar-account")}`, file("pump-tokens.csv")];
       const add = ["fleet", "add", "pumps", data, "--scope=grp:city/pumps", `--out=${tokens}`];
-      add.push(`--inventory=${file("meters.csv")}`);
+      add.push(`--inventory=${file("meters.csv")}`, "--new-fleet");
       for (const [i, SWARMKEEP_FAILPOINT] of PROFILE_FAILPOINTS.entries()) {
         const { signal } = await command(i === 0 ? [...add, "--profile=client"] : add, { SWARMKEEP_FAILPOINT }).ended;
         expect([signal, existsSync(tokens)]).to.deep.equal(["SIGKILL", false]);
@@ -273,7 +273,7 @@ withTool("curl", "profiles", () =>
       const add = (data: string, rows: string, option: string) => {
         writeFileSync(file("valves.csv"), `Serial number,Site\n${rows}\n`);
         const files = [`--inventory=${file("valves.csv")}`, `--out=${file("valve-tokens.csv")}`, `--data=${data}`];
-        return ["fleet", "add", "valves", "--scope=grp:city/valves", ...files, option];
+        return ["fleet", "add", "valves", "--scope=grp:city/valves", "--new-fleet", ...files, option];
       };
       await succeed(add(folder, "V-1,Rome\nV-2,Rome", `--profile=${file("sited.json")}`));
       await succeed(["backup", `--out=${file("backup")}`, `--data=${folder}`]);

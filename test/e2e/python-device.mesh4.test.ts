@@ -74,7 +74,16 @@ describe("a device in Python", () => {
       for (const [position, list] of lists.entries()) {
         writeFileSync(join(mesh.folder, "python.csv"), list);
         const files = [`--inventory=${join(mesh.folder, "python.csv")}`, `--out=${tokenFile(position)}`];
-        await succeed(["fleet", "add", "python", `--data=${data}`, `--scope=${SCOPE}`, "--allow-overlap", ...files]);
+        await succeed([
+          "fleet",
+          "add",
+          "python",
+          `--data=${data}`,
+          `--scope=${SCOPE}`,
+          "--allow-overlap",
+          "--new-fleet",
+          ...files,
+        ]);
       }
       const tokens = [0, 1].map((position) => decodeJoinToken(readFileSync(tokenFile(position), "utf8")));
       expect(tokens.map(({ code }) => code !== null)).to.deep.equal([true, false]);

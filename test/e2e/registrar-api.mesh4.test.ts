@@ -46,7 +46,7 @@ describe("a backend that drives the registrar", () => {
     done(backend, "POST /v1/batches", { batch, scope: SCOPE, firstBoot: "agent", lifetimeSeconds: 600, devices });
   async function found(batch: string, devices: object[]): Promise<Registered> {
     await provision(batch, devices);
-    return done(backend, `POST /v1/batches/${batch}/register`, { terms: { allowOverlap: true } });
+    return done(backend, `POST /v1/batches/${batch}/register`, { terms: { allowOverlap: true, newFleet: true } });
   }
 
   before(async () => {

@@ -37,7 +37,10 @@ describe("a backend with swarmkeep/registrar", () => {
     session = await openRegistrar(data, PASSPHRASE);
     const devices = [1, 2, 3, 4].map((i) => ({ serialNumber: `SN-${i}` }));
     await provision(session, { batch: "first", scope: SCOPE, devices, firstBoot: "agent" });
-    first = await register(session, { batch: "first", terms: { scopes: ["grp:city"], allowOverlap: true } });
+    first = await register(session, {
+      batch: "first",
+      terms: { scopes: ["grp:city"], allowOverlap: true, newFleet: true },
+    });
     await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
   });
   after(() => session.close());
@@ -46,12 +49,22 @@ describe("a backend with swarmkeep/registrar", () => {
     const examples = examplesOf(fileURLToPath(new URL("../../src/api/registrar.ts", import.meta.url)));
     const functions = Object.entries(library).filter(([, value]) => typeof value === "function");
     expect(functions.map(([name]) => name).filter((name) => !examples.has(name))).to.deep.equal([]);
+    // This folder lacks the fleets of the other tests.
+    const founding: Pick<typeof library, "onboard" | "register"> = {
+      onboard: (own, request) => library.onboard(own, { ...request, newFleet: true }),
+      register: (own, { terms, ...rest }) => register(own, { ...rest, terms: terms && { ...terms, newFleet: true } }),
+    };
     for (const [name, text] of examples) {
-      await runExample(text, { ...library, session, data, passphrase: PASSPHRASE, fleet: first.fleet }).catch(
-        (error: unknown) => {
-          throw new Error(`the example of ${name} fails: ${String(error)}`, { cause: error });
-        },
-      );
+      await runExample(text, {
+        ...library,
+        ...founding,
+        session,
+        data,
+        passphrase: PASSPHRASE,
+        fleet: first.fleet,
+      }).catch((error: unknown) => {
+        throw new Error(`the example of ${name} fails: ${String(error)}`, { cause: error });
+      });
     }
   });
 
@@ -61,7 +74,7 @@ describe("a backend with swarmkeep/registrar", () => {
     const [nonce, lines] = [
       await mesh.ledger.endpoint.provider.getTransactionCount(session.account),
       [
-        ["register", "one", "--rebase", "--allow-overlap"],
+        ["register", "one", "--rebase", "--allow-overlap", "--new-fleet"],
         ["append", "two", "--rebase", `--fleet=${first.fleet}`],
         ["code", "first", "--device=SN-1"],
         ["code", "first", "--device=SN-3"],

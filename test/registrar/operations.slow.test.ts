@@ -71,6 +71,8 @@ describe("a registrar's operations", () => {
 
   before(async () => {
     world = await openShardWorld();
+    // The folder lacks these fleets, which would stop every founding.
+    await revokeOnLedger(world.mesh, [0, 1], [0b111n, 0b111n]);
     session = await openRegistrar(world.path, PASSPHRASE);
     [a, b] = await Promise.all([add("a", rowsOf("A")), add("b", rowsOf("B"))]);
     await revokeOnLedger(world.mesh, [a.base / 256], [1n << 4n]);

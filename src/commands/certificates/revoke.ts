@@ -5,6 +5,7 @@ import type { ChangeResult, PartRunner } from "../../registrar/operations/change
 import { hold } from "../../registrar/operations/hold.js";
 import { release } from "../../registrar/operations/release.js";
 import { type RevokeResult, revoke } from "../../registrar/operations/revoke.js";
+import { possibleCopy } from "../../registrar/possible-copies.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { REVOCATION_REASON_NAMES, revocationReason } from "../../base/statements/revocation-reason.js";
 import { type CommandContext, action } from "../../terminal/command.js";
@@ -56,6 +57,8 @@ async function change(context: CommandContext, options: RevokeOptions): Promise<
       for (const warning of result.warnings) warn(context, warning);
     }
     await warnIfUnlisted(context, session);
+    const copy = options.release === true ? undefined : await possibleCopy(session, devices);
+    if (copy !== undefined) throw copy;
   });
 }
 

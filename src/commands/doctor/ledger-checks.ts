@@ -34,6 +34,7 @@ import type { Examined } from "./folder-checks.js";
 import { checkBudgets } from "./grant-budgets.js";
 import { deadlineFinding } from "./grant-ends.js";
 import { checkAuthorship, checkLeftOut, checkRootKey } from "./root-checks.js";
+import { checkMissingFleets } from "./missing-fleets.js";
 import { checkShards } from "./shard-checks.js";
 import { SYNCHRONISE, checkBundle, clockFinding, reportsOf, tooOldFindings } from "./swarm-checks.js";
 import { checkFleetScopes } from "./fleet-scopes.js";
@@ -257,6 +258,7 @@ async function checkMember(
     ...profiles,
     ...scopes,
     ...lifetimes,
+    ...(role === "registrar" ? await attempt("batches", () => checkMissingFleets(ledger, account, path)) : []),
     ...batches,
     ...(role === "registrar" ? await attempt("shards", () => checkShards(ledger, account, path)) : []),
     ...budgets,

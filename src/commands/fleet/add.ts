@@ -30,7 +30,7 @@ import { warn } from "./named-devices.js";
 import { PROFILE, profileNamed } from "./profile-file.js";
 import { describeReview, notedLabel } from "./profile-text.js";
 import { classOption, lastingNameOption } from "./provision.js";
-import { allowOverlapOption } from "./register.js";
+import { allowOverlapOption, newFleetOption } from "./register.js";
 import { checkTokenFile } from "./token-file.js";
 import { updateTokenTable } from "./token-table.js";
 
@@ -43,6 +43,7 @@ interface AddOptions extends ListFlags {
   readonly tokenLifetime: string;
   readonly scope?: string;
   readonly allowOverlap?: boolean;
+  readonly newFleet?: boolean;
   readonly lifetime?: string;
   readonly class?: string;
   readonly lastingName?: readonly string[];
@@ -73,6 +74,7 @@ export function registerAdd(group: Command): void {
       "scope of the new devices' certificates; by default the fleet's, at first its name below the grant's group",
     )
     .addOption(allowOverlapOption())
+    .addOption(newFleetOption())
     .option(
       "--lifetime <time>",
       "lifetime of the new devices' certificates; by default the fleet's, at first enough for the mesh's outage budget",
@@ -185,6 +187,7 @@ async function requestOf(options: AddOptions, name: string): Promise<OnboardRequ
     name,
     scope,
     allowOverlap: options.allowOverlap,
+    newFleet: options.newFleet,
     reissue,
     update,
     allowSimilarSerials,

@@ -61,10 +61,17 @@ export const allowOverlapOption = (): Option =>
     "register a new fleet even if its group equals, contains or lies within another fleet's",
   );
 
+export const newFleetOption = (): Option =>
+  new Option(
+    "--new-fleet",
+    "found a fleet even if this folder lacks one of the registrar's fleets, or another one has these serial numbers",
+  );
+
 function policyOptions(command: Command): Command {
   return command
     .option("--scope <scope...>", "scopes of the fleet; by default that of the batch")
     .addOption(allowOverlapOption())
+    .addOption(newFleetOption())
     .option("--maximum-lifetime <time>", "longest lifetime of certificates; by default the --lifetime of the batch")
     .option("--quota <number>", "certificates for each device in each period; by default 4")
     .option("--compact-only", "register the fleet even if its lifetime and quota rule out X.509 certificates")
@@ -86,6 +93,7 @@ interface RegisterOptions {
   readonly rebase?: boolean;
   readonly scope?: readonly string[];
   readonly allowOverlap?: boolean;
+  readonly newFleet?: boolean;
   readonly maximumLifetime?: string;
   readonly quota?: string;
   readonly grace?: string;
@@ -95,7 +103,7 @@ interface RegisterOptions {
 }
 
 async function registerFirst(context: CommandContext, options: RegisterOptions, batch = ""): Promise<void> {
-  const { grant, maximumLifetime, quota, grace, compactOnly, rebase, allowOverlap } = options;
+  const { grant, maximumLifetime, quota, grace, compactOnly, rebase, allowOverlap, newFleet } = options;
   const terms = {
     scopes: options.scope?.map(checkedScope),
     ...(grant !== undefined && { grant: parseCount(grant, "--grant", U32) }),
@@ -105,6 +113,7 @@ async function registerFirst(context: CommandContext, options: RegisterOptions, 
     ...(quota !== undefined && { quota: parseCount(quota, "--quota", 0xffff) }),
     ...(grace !== undefined && { graceSeconds: parseDuration(grace, "--grace", { ...LIFETIMES, minimum: 1 }) }),
     allowOverlap,
+    newFleet,
     compactOnly,
     csr: options.csr ? options.allowCsr : false,
   };

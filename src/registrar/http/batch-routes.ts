@@ -12,6 +12,7 @@ import {
   FLEET,
   GRANT,
   LASTING_NAMES,
+  NEW_FLEET,
   QUOTA,
   ROW,
   SCOPE,
@@ -67,6 +68,7 @@ const TERMS = s.object(
     grant: GRANT,
     scopes: s.list("By default the scope of the batch", SCOPE, MAXIMUM_SCOPES),
     allowOverlap: ALLOW_OVERLAP,
+    newFleet: NEW_FLEET,
     maximumLifetimeSeconds: lifetime("Longest lifetime of certificates; by default that of the batch"),
     quota: QUOTA,
     graceSeconds: {

@@ -21,6 +21,9 @@ export const GRANT = s.integer("The grant to use, if there are several", 0, 0xff
 export const ALLOW_OVERLAP = s.boolean(
   "Register a new fleet even if its group equals, contains or lies within that of another fleet",
 );
+export const NEW_FLEET = s.boolean(
+  "Found a fleet even if the registrar's folder lacks one of its fleets, or another one has these serial numbers",
+);
 export const QUOTA = s.integer("Certificates for each device in each period; by default 4", 1, 0xffff);
 export const LASTING_NAMES = s.list(
   "Addresses at which devices find a validator after all current ones have left",

@@ -135,7 +135,7 @@ async function revokeOnce(
 ): Promise<RevokeResult> {
   const { indexes, warnings, before } = await noted(attempt, async () => {
     expectDeviceCount(request);
-    const found = await findIndexes(session.registrar, request.devices, request);
+    const found = await findIndexes(session, request.devices, request);
     return { ...found, before: await session.connected(({ ledger }) => revokedAlready(ledger, found.indexes)) };
   });
   const result = await revoke(session, { ...request, devices: indexes });
@@ -160,7 +160,7 @@ async function untouched(
 ) {
   const { indexes, warnings, block } = await noted(attempt, async () => {
     expectDeviceCount(request);
-    const found = await findIndexes(session.registrar, request.devices, request);
+    const found = await findIndexes(session, request.devices, request);
     return { ...found, block: await session.connected(({ ledger }) => ledger.endpoint.newestBlock()) };
   });
   const events =

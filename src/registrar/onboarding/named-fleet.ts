@@ -34,6 +34,9 @@ export async function devicesOfRows(
   rows: ReturningList,
 ): Promise<(InventoryDevice | undefined)[]> {
   if (fleetId === undefined) return [];
-  const serials = Array.from({ length: rows.length }, (_, position) => serialKey(rows.row(position).cells[0] ?? ""));
-  return (await inventory.findAll(serials, { fleetId }, ["serial"])).map((matches) => matches.at(-1)?.device);
+  return (await inventory.findAll(serialsOf(rows), { fleetId }, ["serial"])).map((matches) => matches.at(-1)?.device);
+}
+
+export function serialsOf(rows: ReturningList): string[] {
+  return Array.from({ length: rows.length }, (_, position) => serialKey(rows.row(position).cells[0] ?? ""));
 }

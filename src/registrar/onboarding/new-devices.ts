@@ -105,10 +105,10 @@ async function registerBatch(
   turn: RegistrarSession,
   ledger: MeshLedger,
   batch: string,
-  { name, grant, quota, allowOverlap }: OnboardRequest,
+  { name, grant, quota, allowOverlap, newFleet }: OnboardRequest,
   fleet: number | undefined,
 ): Promise<RegisterResult> {
-  const terms = { csr: false, grant, quota, allowOverlap };
+  const terms = { csr: false, grant, quota, allowOverlap, newFleet };
   const place = batch === name ? { terms } : { fleet };
   // Renumber only once the indexes are taken. Until then, the transaction of a killed call may still be mined.
   let rebase = false;

@@ -1,7 +1,9 @@
 /** The steps of `onboard`. Each reads the state first, so a repetition continues where a call has ended. */
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
+import { expectNewFleet } from "../../fleet/new-fleet.js";
 import { profileCautions } from "../../fleet/profiles/cautions.js";
 import { expectSeparateFleet } from "../../fleet/shared-scopes.js";
+import { openBatch } from "../batches.js";
 import { untilBatchIsFinal } from "../final-batch.js";
 import type { DeviceToken, OnboardResult } from "../operations/onboard-types.js";
 import { tighten } from "../operations/tighten.js";
@@ -9,7 +11,7 @@ import { keepProfile } from "../profiles/keeping.js";
 import type { RegistrarSession } from "../session.js";
 import { type Issuing, issueTokens, issuingFor } from "./issuing.js";
 import { compareWithFleet } from "./known-devices.js";
-import { type NamedFleet, namedFleet } from "./named-fleet.js";
+import { type NamedFleet, namedFleet, serialsOf } from "./named-fleet.js";
 import { registerNew } from "./new-devices.js";
 import type { OnboardPlan } from "./plan.js";
 import { previewProfile } from "./profile-check.js";
@@ -61,7 +63,7 @@ export async function onboardPlanned(session: RegistrarSession, plan: OnboardPla
 async function rehearse(session: RegistrarSession, plan: OnboardPlan): Promise<OnboardResult> {
   const fleet = await namedFleet(session.folder, plan.request.name);
   const { changes, changedCells, warnings } = await compareWithFleet(session.folder, fleet.fleetId, plan);
-  if (fleet.fleetId === undefined) await rehearseScope(session, plan, fleet);
+  if (fleet.fleetId === undefined) await rehearseFounding(session, plan, fleet);
   const preview = await session.connected((connection) => previewProfile(session, connection, plan, fleet));
   const nothing = { added: 0, updated: 0, isChanged: false, tokens: [], missed: [] };
   return {
@@ -77,9 +79,15 @@ async function rehearse(session: RegistrarSession, plan: OnboardPlan): Promise<O
 const cautionsOf = ({ profile }: OnboardPlan): string[] =>
   profile === undefined ? [] : profileCautions(profile, true);
 
-/** Checks the scope of a new fleet, as its registration will. A missing grant is reported in the preview. */
-function rehearseScope(session: RegistrarSession, { request }: OnboardPlan, { first }: NamedFleet): Promise<void> {
+/** Checks a new fleet, as its registration will. A missing grant is reported in the preview. */
+function rehearseFounding(session: RegistrarSession, { request, rows }: OnboardPlan, { first }: NamedFleet) {
   return session.connected(async ({ ledger }) => {
+    if (request.newFleet !== true) {
+      const founding = first
+        ? { first: await openBatch(session.registrar, request.name, {}) }
+        : { serials: serialsOf(rows) };
+      await expectNewFleet(ledger, session, founding);
+    }
     const scope =
       first?.scope ??
       (await scopeOf(ledger, session.account, request, undefined).catch((error: unknown) =>

@@ -9,7 +9,7 @@ import type { FleetTerms } from "./register-types.js";
 
 /**
  * Needs `devices`, `inventory` or `reissue`. The terms apply only to new devices, and default to those of the fleet's
- * first ones. `grant`, `quota` and `allowOverlap` apply only to a new fleet.
+ * first ones. `grant`, `quota`, `allowOverlap` and `newFleet` apply only to a new fleet.
  */
 export interface OnboardRequest
   extends
@@ -17,7 +17,7 @@ export interface OnboardRequest
       ProvisionRequest,
       "inventory" | "columns" | "sheet" | "encoding" | "lifetimeSeconds" | "deviceClass" | "lastingNames"
     >,
-    Pick<FleetTerms, "grant" | "quota" | "allowOverlap">,
+    Pick<FleetTerms, "grant" | "quota" | "allowOverlap" | "newFleet">,
     Pick<Confined, "orderedBy"> {
   /** The fleet's name in this folder: 1 to 56 letters, digits, dots, hyphens and underscores. */
   readonly name: string;

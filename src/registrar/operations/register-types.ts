@@ -9,6 +9,8 @@ export interface FleetTerms {
   readonly scopes?: readonly string[] | undefined;
   /** Registers the fleet even if one of its groups equals, contains or lies within that of another fleet. */
   readonly allowOverlap?: boolean | undefined;
+  /** Founds the fleet even if the folder lacks one of this registrar's fleets, or another one has its serial numbers. */
+  readonly newFleet?: boolean | undefined;
   /** The longest lifetime of certificates; by default that of the batch. */
   readonly maximumLifetimeSeconds?: number | undefined;
   /** Certificates for each device in each period; 4 by default. */

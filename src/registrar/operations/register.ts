@@ -17,7 +17,8 @@ import type { RegisterRequest, RegisterResult } from "./register-types.js";
  * waits until the registration is final, and tightens the fleet. A repeated call pays nothing, and completes an
  * interrupted one.
  * @throws SwarmkeepError `no-batch`, `base-moved`, `no-grant`, `grant-used-up`, `no-such-fleet`, `x509-not-offered`,
- *   `scope-overlap`, `option-unused`, `compromised-key`, `folder-locked`, `folder-outdated`; errors of the ledger
+ *   `fleet-missing`, `serial-taken`, `scope-overlap`, `option-unused`, `compromised-key`, `folder-locked`,
+ *   `folder-outdated`; errors of the ledger
  * @example
  * ```ts
  * await provision(session, { batch: "meters", scope: "geo:u33d", identityKeys: 3 });

@@ -99,6 +99,8 @@ describe("adding devices with join tokens", () => {
 
   before(async () => {
     mesh = await withFleet(await network.create(), 3n);
+    // The folder lacks that fleet, which would stop every founding.
+    await revoke(mesh, [0], [0b111n]);
     served = await serve({
       async request(call) {
         // Makes the transaction's block final.
@@ -180,7 +182,7 @@ describe("adding devices with join tokens", () => {
   });
 
   it("issues no token before the fleet is tightened", async () => {
-    const [request, before] = [requestOf("gates", "G-1"), [await nonce(), uploads]];
+    const [request, before] = [requestOf("gates", "GATE-1"), [await nonce(), uploads]];
     members = "refusing to tighten";
     expect([await codeOf(onboard(session, request)), uploads]).to.deep.equal(["too-few-parts", before[1]]);
     members = "refusing codes";
@@ -192,7 +194,7 @@ describe("adding devices with join tokens", () => {
 
   for (const isMined of [true, false]) {
     it(`registers devices once after an interrupted transaction that was ${isMined ? "mined" : "overtaken"}`, async () => {
-      const [{ prototype }, request] = [TransactionSender, requestOf(`mined-${isMined}`, "I-1")];
+      const [{ prototype }, request] = [TransactionSender, requestOf(`mined-${isMined}`, `I-${isMined}`)];
       const [{ send }, base] = [prototype, 256 * Math.ceil(Number(await mesh.fleets.nextIndex()) / 256)];
       prototype.send = async ({ to, data }) => {
         prototype.send = send;
@@ -202,6 +204,7 @@ describe("adding devices with join tokens", () => {
         throw new LedgerError("outcome-unknown", "the outcome of the transaction is unknown");
       };
       expect(await codeOf(onboard(session, request))).to.equal("outcome-unknown");
+      if (!isMined) await revoke(mesh, [base / 256], [1n]);
       expect((await onboard(session, request)).tokens[0]?.index).to.equal(isMined ? base : base + 256);
     });
   }
@@ -456,15 +459,17 @@ describe("adding devices with join tokens", () => {
   });
 
   describe("the scopes of new fleets", () => {
-    const inGrant = (name: string, grant: number, scope?: string) => ({ ...requestOf(name, "W-1"), grant, scope });
+    const inGrant = (name: string, grant: number, scope?: string) => ({
+      ...requestOf(name, `W-${name}`),
+      grant,
+      scope,
+    });
     const scopesOf = async ({ fleet }: { fleet: number }) =>
       (await session.connected(({ ledger }) => policyOf(ledger, fleet))).scopes;
     const fleetCommand = (words: string) =>
       swarmkeepInProcess(["fleet", ...words.split(" "), `--data=${session.folder}`]);
-    const advice = async (): Promise<string> =>
-      JSON.stringify(
-        await session.connected(({ ledger }) => checkFleetScopes(ledger, session.account, session.folder)),
-      );
+    const findings = () => session.connected(({ ledger }) => checkFleetScopes(ledger, session.account, session.folder));
+    const advice = async (): Promise<string> => JSON.stringify(await findings());
 
     /** Returns the scopes of this grant's batches that the members have got since the last call. */
     const scopesSent = (grant = "grp:port"): string[] => [
@@ -505,7 +510,7 @@ describe("adding devices with join tokens", () => {
       for (const words of ["register yard", `${add} --dry-run`, add])
         expect((await fleetCommand(`${words} --allow-overlap`)).code, words).to.equal(0);
       for (const words of ["register yard", add]) expect((await fleetCommand(words)).code, words).to.equal(0);
-      expect(await advice()).to.match(/fleets \d+, \d+ share the scope grp:yard\/gate-s/);
+      expect(await advice()).to.match(/fleets \d+, \d+ share the scope grp:yard\/gate-s, which cannot be changed/);
     });
 
     it("a fleet of another registrar counts as an overlap", async () => {
@@ -562,12 +567,21 @@ describe("adding devices with join tokens", () => {
         device: base,
         scope: "grp:port/cranes",
       } as const;
+      const asGiven = { ...entry, id: "c3", scope: east };
       // With the first certificate, or by the members' record of it, the device can return to that scope.
       const later = { ...entry, id: "c2", time: 2, scope: "grp:port" };
-      await AuditStore.use(session.registrar.folder, (store) => store.add([entry, later], (one) => one, 0));
-      expect(await advice()).to.contain(
-        `devices ${base} of fleet ${fleet} hold or have held the scope grp:port/cranes, ${group}`,
-      );
+      await AuditStore.use(session.registrar.folder, (store) => store.add([entry, later, asGiven], (one) => one, 0));
+      const warnings = async () => (await findings()).filter(({ level }) => level === "warning");
+      expect(await warnings()).to.deep.equal([
+        {
+          check: "fleets",
+          level: "warning",
+          message: `devices ${base} of fleet ${fleet} hold or have held the scope grp:port/cranes, ${group}, which validators sign again`,
+          remedy: `Run \`swarmkeep revoke --device index:${base}\`, or replace these devices.`,
+        },
+      ]);
+      await revoke(mesh, [base / 256], [1n]);
+      expect(await warnings()).to.deep.equal([]);
     });
 
     it("a registrar that founds a fleet around an earlier batch's scope confirms that scope", async () => {

@@ -27,12 +27,15 @@ import { TEST_MESH } from "../../base/runtime/test-mesh-file.js";
 import { PASSPHRASE } from "../../cli/command-line.js";
 import { REGISTRAR } from "../../committee/client/mesh-ledger.js";
 import { GROUP_SECRET } from "../../contracts/mesh.js";
+import { revoke } from "../../contracts/move-fixture.js";
 import { withFleet } from "../../contracts/shard-map-fixture.js";
 import { serve } from "../../ledger/support/serve.js";
 import { ProfileMembers } from "../profiles/members.js";
 
 export async function openWorld(parameters?: Parameters<typeof withFleet>[2]) {
   const mesh = await withFleet(await network.create(), 3n, parameters);
+  // The folder lacks that fleet, which would stop every founding.
+  await revoke(mesh, [0], [0b111n]);
   const served = await serve({
     async request(call) {
       const result = await mesh.on.provider.request(call);
