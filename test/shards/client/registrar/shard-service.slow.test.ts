@@ -146,13 +146,13 @@ describe("the daemon of a fleet's shards", () => {
   });
 
   it("recovers the version in force in an old backup, checks its holders, and continues with its settings", async () => {
-    await world.generate(SMALL);
+    await world.generate({ ...SMALL, retainSeconds: 30 * 86_400 });
     const old = await backup();
     const inForce = await world.generate(YEAR);
     await addDevice();
     const turn = await world.turns(1, old);
     const events = await serve(turn);
-    expect(namesOf(events)).to.deep.equal(["version-recovered", "rotated"]);
+    expect(namesOf(events)).to.deep.equal(["version-recovered", "retention-ending", "rotated"]);
     expect(events[0]).to.have.deep.property("run", { ...inForce, isFetched: true });
     expect(settingsOfRun(lastRun(events))).to.deep.equal(YEAR);
 
