@@ -216,7 +216,7 @@ describe("devices that make their key at first boot", () => {
     it("doctor names the EST client for which an older fleet waits, and `fleet tighten` ends the wait", async () => {
       await provision("hatches", "agent", ["H-1"]);
       const session = await openRegistrar(path("registrar"), PASSPHRASE);
-      const request = { batch: "hatches", terms: { csr: true, allowOverlap: true } };
+      const request = { batch: "hatches", terms: { csr: true, allowOverlap: true, newFleet: true } };
       const { fleet, base } = await putOnLedger(session, request).finally(() => session.close());
       await untilRead(mesh, await mesh.ledger.endpoint.newestBlock());
       const doctor = async (): Promise<string> =>
