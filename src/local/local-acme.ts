@@ -42,10 +42,10 @@ const SERVERS = 64;
 /** The quota is the highest that the revocation list supports for certificates of a day, with periods of an hour. */
 const TERMS = { quota: 8, graceSeconds: 366 * DAY, joinMethods: JOIN_METHOD_BITS["identity-key"] };
 const CREDENTIAL_SECONDS = { lifetime: 365 * DAY, leastLeft: 30 * DAY } as const;
-/** The option of `fleet register` that overrides each refusal. */
+/** The command that overrides each refusal. */
 const OVERRIDES: Readonly<Record<string, string>> = {
-  "scope-overlap": "--allow-overlap",
-  "fleet-missing": "--new-fleet",
+  "scope-overlap": `swarmkeep fleet register ${SERVERS_BATCH} --allow-overlap --rebase`,
+  "fleet-missing": `swarmkeep fleet register ${SERVERS_BATCH} --new-fleet --rebase`,
 };
 /** Errors that must not abort the start, because fixing them requires a running mesh. */
 const GRANT_ERRORS: readonly string[] = ["no-grant", "grant-used-up", "grant-cancelled", ...Object.keys(OVERRIDES)];
@@ -79,7 +79,7 @@ export async function provideAcme(
       batch = await serversOf(local, registrar, granted);
     } catch (error) {
       if (!(error instanceof SwarmkeepError && GRANT_ERRORS.includes(error.code))) throw error;
-      const remedy = `; to allow that, run \`swarmkeep fleet register ${SERVERS_BATCH} ${OVERRIDES[error.code]} --rebase\`, and start again`;
+      const remedy = `; to allow that, run \`${OVERRIDES[error.code]}\`, and start again`;
       const detail = `left out: ${error.message} (${error.code})${error.code in OVERRIDES ? remedy : ""}`;
       return { detail, value: undefined };
     }
