@@ -337,7 +337,7 @@ describe("a registrar's operations", () => {
   });
 
   it("sends the other commands of a registrar only if they change something", async () => {
-    const offer = `shards offer --device index:2 --pin ${"ab".repeat(32)} --endpoint 127.0.0.1:1`;
+    const offer = `shards offer --device index:515 --pin ${"ab".repeat(32)} --endpoint 127.0.0.1:1`;
     await world.generate({ fleetId: 1, oneTimeKeys: 1, replicas: 2 });
     for (const [words, unchanged] of [
       [
@@ -346,15 +346,15 @@ describe("a registrar's operations", () => {
       ],
       ["fleet hand-over --fleet 1 --none", "unchanged    fleet 1: not offered"],
       ["shards invalidate --fleet 1 --version 1 --yes", "was already invalidated"],
-      [offer, "unchanged: device 2 will keep"],
-      ["shards withdraw --device index:2", "unchanged: device 2 is not a holder"],
+      [offer, "unchanged: device 515 will keep"],
+      ["shards withdraw --device index:515", "unchanged: device 515 is not a holder"],
     ] as const) {
       const before = await nonce();
       expect((await command(words)).stdout).not.to.contain(unchanged);
       expect(await nonce(), words).to.equal(before + 1);
       expect((await unpaid(() => command(words))).stdout).to.contain(unchanged);
     }
-    expectSentence(await command(offer.replace("index:2", "A-4")), "refused", "revoked");
+    expectSentence(await command(offer.replace("index:515", "A-4")), "refused", "revoked");
     expectSentence(await command("fleet allow-renewal A-4"), "refused", "revoked");
     for (const words of ["fleet keys a", "fleet keys a --withhold"])
       expect((await command(words)).stdout).to.equal(

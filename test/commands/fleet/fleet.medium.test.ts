@@ -116,7 +116,7 @@ describe("fleet and revoke", () => {
 describe("revoke on a ledger", () => {
   withoutDiskSynchronisation();
   let world: Awaited<ReturnType<typeof openWorld>>;
-  before(async () => (world = await openWorld()));
+  before(async () => (world = await openWorld(undefined, { keepsFirstFleet: true })));
   after(() => world.close());
 
   it("the command revoke records the given reason on the ledger, and otherwise an unspecified one", async () => {

@@ -14,7 +14,7 @@ import { freePorts } from "../../../src/base/net/free-ports.js";
 describe("commands while no validator answers", () => {
   withoutDiskSynchronisation();
   let world: Awaited<ReturnType<typeof openWorld>>;
-  before(async () => (world = await openWorld()));
+  before(async () => (world = await openWorld(undefined, { keepsFirstFleet: true })));
   after(() => world.close());
 
   it("give the lost quorum as the cause", async () => {

@@ -32,10 +32,10 @@ import { withFleet } from "../../contracts/shard-map-fixture.js";
 import { serve } from "../../ledger/support/serve.js";
 import { ProfileMembers } from "../profiles/members.js";
 
-export async function openWorld(parameters?: Parameters<typeof withFleet>[2]) {
+/** @param options `keepsFirstFleet`: devices 0 to 2 stay valid. The folder lacks their fleet, which stops every founding */
+export async function openWorld(parameters?: Parameters<typeof withFleet>[2], { keepsFirstFleet = false } = {}) {
   const mesh = await withFleet(await network.create(), 3n, parameters);
-  // The folder lacks that fleet, which would stop every founding.
-  await revoke(mesh, [0], [0b111n]);
+  if (!keepsFirstFleet) await revoke(mesh, [0], [0b111n]);
   const served = await serve({
     async request(call) {
       const result = await mesh.on.provider.request(call);
