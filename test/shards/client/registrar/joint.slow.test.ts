@@ -161,7 +161,7 @@ describe("a registrar of joint shards", () => {
 
   it("goes back to its earlier settings with --no-joint", async () => {
     await run("init");
-    await shards("generate --one-time-keys 1 --shards 4");
+    await shards("generate --no-joint --one-time-keys 1 --shards 4");
     expect(await shards(JOINT)).to.include({ version: 2, oneTimeKeys: 1, needsApproval: true });
     expect(JSON.parse((await run("replace-master --yes --json")).stdout).fleets).to.deep.equal([]);
     expect(await shards("generate --no-joint")).to.include({ version: 3, shards: 4, needsApproval: true });

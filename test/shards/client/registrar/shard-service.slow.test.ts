@@ -300,6 +300,7 @@ describe("the daemon of a fleet's shards", () => {
   });
 
   it("creates one version with two daemons of a fleet, while a command has the folder's lock", async () => {
+    await begin(1);
     const provisioning = await openRegistrarFolder(world.path, PASSPHRASE);
     const events = await Promise.all([1, 2].map(async () => serve(await world.turns(1), 1, SMALL)));
     await provisioning.close();
