@@ -9,7 +9,7 @@ import { timeLeftText } from "../../base/statements/time.js";
 import { type DrlHead, decodeDrlProof } from "../../ca/core/drl.js";
 import { compareHeads } from "../../ca/core/head-mark.js";
 import type { CommandContext } from "../../terminal/command.js";
-import { warn } from "../fleet/named-devices.js";
+import { warn } from "../shared/warning.js";
 import { type CommandTrust, type TrustOptions, nowSeconds } from "../shared/trust.js";
 import { fetchProof } from "./fetch-proof.js";
 import { type GraceOption, graceOf } from "./grace-option.js";

@@ -13,7 +13,8 @@ import { progressOf } from "../../terminal/progress.js";
 import { withSession } from "../shared/sessions.js";
 import { type Consent, YES } from "../shared/terminal.js";
 import { type FoundDevice, deviceInWords } from "../../fleet/answers/device-finder.js";
-import { DEVICE, confirmDevices, labelsOf, namedDevices, warn } from "../fleet/named-devices.js";
+import { DEVICE, confirmDevices, labelsOf, namedDevices } from "../fleet/named-devices.js";
+import { warn } from "../shared/warning.js";
 import { warnIfUnlisted } from "./unlisted-change.js";
 
 interface RevokeOptions extends Consent {

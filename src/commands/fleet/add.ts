@@ -26,7 +26,7 @@ import {
   similarSerialsOption,
   withListOptions,
 } from "./list-options.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 import { PROFILE, profileNamed } from "./profile-file.js";
 import { describeReview, notedLabel } from "./profile-text.js";
 import { classOption, lastingNameOption } from "./provision.js";

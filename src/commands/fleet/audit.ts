@@ -20,7 +20,8 @@ import { nowSeconds } from "../shared/trust.js";
 import type { DaemonTask } from "./daemon-task.js";
 import { sinceOf } from "./follow.js";
 import { type Column, formatOf, listingText, safeJson, writeAll } from "./listing.js";
-import { DEVICE, namedDevices, warn } from "./named-devices.js";
+import { DEVICE, namedDevices } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 
 const FORMATS = ["jsonl", "csv", "excel"] as const;
 /** Pause between two collections. Members answer for the last ten minutes from a small table. */

@@ -5,7 +5,7 @@ import { readPassphrase } from "../../base/runtime/passphrase.js";
 import type { CommandContext } from "../../terminal/command.js";
 import { type KeyEvent, checkKeys, keyFolderOf, textOf, uncheckedEvent } from "../../fleet/channel-keys/service.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 
 export interface DeliveryOptions {
   readonly devicePassphraseFile?: string;

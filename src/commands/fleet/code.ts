@@ -17,7 +17,8 @@ import { ANY_KEY_WARNING } from "../../registrar/batch-plan.js";
 import { type CodeResult, code } from "../../registrar/operations/code.js";
 import { batchPath } from "../../registrar/batches.js";
 import { type Cell, listingText } from "./listing.js";
-import { DEVICE, warn } from "./named-devices.js";
+import { DEVICE } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 
 interface CodeOptions {
   readonly device?: string;

@@ -15,7 +15,7 @@ import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import type { RegisterResult } from "../../registrar/operations/register-types.js";
 import { batchPath } from "../../registrar/batches.js";
 import { keepProfile } from "../../registrar/profiles/keeping.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 
 const MAXIMUM_FILE_BYTES = 256 << 20;
 const NEW_KEYS = {

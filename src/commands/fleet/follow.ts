@@ -14,7 +14,7 @@ import { type FleetLedger, readFleetLedger } from "../../fleet/answers/fleet-led
 import { FleetRecord, type RecordEvent } from "../../fleet/fleet-record.js";
 import { type InventoryDevice, openInventory } from "../../fleet/inventory/inventory.js";
 import { safeJson, writeAll } from "./listing.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 
 interface FollowOptions {
   readonly fleet: string;

@@ -26,7 +26,7 @@ import {
   similarSerialsOption,
   withListOptions,
 } from "./list-options.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 import { settingsContext } from "../../registrar/settings.js";
 import { reportSettings } from "./settings-report.js";
 import { expectNeededColumns } from "../../fleet/needed-columns.js";

@@ -7,7 +7,7 @@ import { batchPath } from "../../registrar/batches.js";
 import { keepProfile } from "../../registrar/profiles/keeping.js";
 import type { CommandContext } from "../../terminal/command.js";
 import { withSession } from "../shared/sessions.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 
 interface KeptBatch {
   readonly registrar: RegistrarFolder;

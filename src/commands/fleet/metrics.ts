@@ -10,7 +10,7 @@ import { KeptTallies } from "../../fleet/answers/kept-tallies.js";
 import { checkKeys, keyFolderOf } from "../../fleet/channel-keys/service.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import type { DaemonTask } from "./daemon-task.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 import { withFleetAnswers } from "../../registrar/answers.js";
 
 /** Longest pause after a failed reading. After a reboot, the first one usually comes before the ledger node answers. */

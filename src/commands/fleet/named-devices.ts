@@ -1,25 +1,17 @@
 /** Resolves the devices that a registrar names on the command line, and asks for confirmation of permanent changes. */
-import { visibleText } from "../../base/statements/text.js";
 import type { CommandContext } from "../../terminal/command.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
 import { type Consent, type Terminal, confirmPermanent, ownTerminal } from "../shared/terminal.js";
+import { warn } from "../shared/warning.js";
 import { type FoundDevice, deviceInWords } from "../../fleet/answers/device-finder.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { type DeviceSearch, findDevices } from "../../registrar/devices.js";
-import { safeJson } from "./listing.js";
-import { pasteable } from "../../base/runtime/service-role.js";
 
 /** Help text that lists the ways to name a device. */
 export const DEVICE = "index, serial number, MAC address, name or certificate serial";
 
 /** Maximum number of devices shown in a confirmation prompt. */
 const LISTED = 50;
-
-export function warn({ globals }: CommandContext, warning: string): void {
-  process.stderr.write(
-    `${globals.json === true ? safeJson({ warning }) : `warning: ${pasteable(visibleText(warning))}`}\n`,
-  );
-}
 
 /**
  * Returns the device for each text.

@@ -8,7 +8,7 @@ import type { ProfileResult } from "../../registrar/operations/profile-types.js"
 import { type CommandContext, type Printable, action } from "../../terminal/command.js";
 import { FLEET, fleetNumber } from "../shared/fleet-option.js";
 import { withSession } from "../shared/sessions.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 import { PROFILE, profileNamed } from "./profile-file.js";
 import { describeFields, describeReview } from "./profile-text.js";
 

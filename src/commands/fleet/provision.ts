@@ -2,7 +2,7 @@
 import { type Command, Option } from "commander";
 
 import { FIRST_BOOT_CLIENTS, type FirstBootClient } from "../../ca/core/first-boot.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { collectGarbage } from "../../base/runtime/memory.js";
 import { LIFETIMES, parseCount, parseDuration } from "../../base/runtime/option-values.js";

@@ -37,7 +37,8 @@ import {
   withFormats,
   writeAll,
 } from "./listing.js";
-import { DEVICE, warn } from "./named-devices.js";
+import { DEVICE } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 import { withAnswers } from "../../registrar/answers.js";
 import { show } from "../../registrar/operations/show.js";
 

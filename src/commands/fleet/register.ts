@@ -21,7 +21,7 @@ import { register } from "../../registrar/operations/register.js";
 import { sendChannelKeys } from "../../registrar/registration.js";
 import { type DeliveryOptions, devicePassphraseOption, passphrasesOf } from "./channel-keys.js";
 import { factoryKeyLines } from "./factory-keys.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 import { notedLabel } from "./profile-text.js";
 import { ISSUER_LIFETIME } from "../../issuer/core/issuer-certificate.js";
 

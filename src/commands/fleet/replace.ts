@@ -20,7 +20,8 @@ import type { RegistrarSession } from "../../registrar/session.js";
 import { type CommandContext, action, readInput } from "../../terminal/command.js";
 import { withSession } from "../shared/sessions.js";
 import { type Consent, YES } from "../shared/terminal.js";
-import { DEVICE, confirmDevices, warn } from "./named-devices.js";
+import { DEVICE, confirmDevices } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 import { checkTokenFile } from "./token-file.js";
 import { updateTokenTable } from "./token-table.js";
 

@@ -2,7 +2,7 @@
 import { pause } from "../../base/runtime/clock.js";
 import { confirmBatchScopes } from "../../registrar/batch-scopes.js";
 import type { DaemonTask } from "./daemon-task.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 
 /** Runs at the start and at each interval. A warning is not repeated while its cause lasts. */
 export function scopesTask(intervalSeconds: number): DaemonTask {

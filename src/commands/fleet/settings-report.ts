@@ -3,7 +3,7 @@ import type { SettingsReport } from "../../fleet/device-settings.js";
 import { SETTINGS, type SettingName } from "../../fleet/setting-kinds.js";
 import { settingWarnings } from "../../registrar/settings.js";
 import type { CommandContext } from "../../terminal/command.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 
 /** Warns of the problems of an update, and returns the output lines for the rest of it. */
 export function reportSettings(context: CommandContext, report: SettingsReport): string[] {

@@ -7,7 +7,7 @@ import { serialKey } from "../../registrar/onboarding/plan.js";
 import type { DeviceToken } from "../../registrar/operations/onboard-types.js";
 import type { RegistrarSession } from "../../registrar/session.js";
 import type { CommandContext } from "../../terminal/command.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 import { type RowEdit, type TokenFile, checkTokenFile, editedRows, showsSerial, writeTokenFile } from "./token-file.js";
 
 type TokensBySerial = ReadonlyMap<string, DeviceToken>;

@@ -1,7 +1,7 @@
 /** The task of `fleet run` that tightens fleets, and erases the keys that devices have received. */
 import { Upkeep, upkeepText } from "../../registrar/upkeep.js";
 import type { DaemonTask } from "./daemon-task.js";
-import { warn } from "./named-devices.js";
+import { warn } from "../shared/warning.js";
 
 export function upkeepTask(intervalSeconds: number): DaemonTask {
   return ({ context, session, signal }) =>

@@ -27,7 +27,7 @@ import { masterCode, ownerFingerprint } from "../../shards/core/master-approval.
 import type { MapName } from "../../shards/core/messages.js";
 import { ownerKeyText } from "../../shards/keys/owner-public-key.js";
 import type { CommandContext } from "../../terminal/command.js";
-import { warn } from "../fleet/named-devices.js";
+import { warn } from "../shared/warning.js";
 
 export function describeJoint({ version, order, validUntil }: JointVersion) {
   const { fleetId, periodSeconds, turns, oneTimeKeys, graceSeconds, retainSeconds } = order;

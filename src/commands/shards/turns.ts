@@ -9,7 +9,7 @@ import type { SlowPace } from "../../shards/client/registrar/pace.js";
 import type { Generator } from "../../shards/client/registrar/shard-runs.js";
 import { type GeneratorTurn, generatorTurns } from "../../shards/client/registrar/shard-service.js";
 import { type CommandContext, asSwarmkeepError } from "../../terminal/command.js";
-import { warn } from "../fleet/named-devices.js";
+import { warn } from "../shared/warning.js";
 import { withSharedRegistrar } from "../shared/sessions.js";
 import { warnOfEnding } from "./retention.js";
 
