@@ -1,6 +1,6 @@
 /** Scenario: a founder, four sites and a registrar found a consortium by invitation, a registrar is replaced, and a fifth site joins. */
 import { existsSync } from "node:fs";
-import { copyFile, readFile, writeFile } from "node:fs/promises";
+import { copyFile, readFile, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -8,11 +8,12 @@ import { expect } from "chai";
 import { httpRequest } from "../../src/base/net/http-request.js";
 import { readChainFile } from "../../src/chain/chain-file.js";
 import { allNodes } from "../../src/chain/roster.js";
+import { NO_BACKUP_KEYS } from "../backup-key.js";
 import { removeScratchFolders } from "../base/runtime/scratch.js";
 import { skipWithout } from "../chain/sites.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { FAST, Machine, SITES, resultOf } from "./invited-machine.js";
-import type { Command, Ended } from "./processes.js";
+import { type Command, type Ended, command } from "./processes.js";
 import { eventually } from "./waiting.js";
 
 function errorOf({ code, stderr }: Ended) {
@@ -49,6 +50,13 @@ describe("a founding by invitation", function () {
   after(async () => {
     await Promise.all([founder, registrar, thief, harbour, clean, ...(sites ?? [])].map((machine) => machine?.stop()));
     await removeScratchFolders();
+  });
+
+  it("mesh create invites nobody without a recipient for the spare root key", async () => {
+    const words = [...create.split(" "), "--json", `--data=${join(founder.home, "bare")}`];
+    const ended = await command(words, { ...founder.environment, ...NO_BACKUP_KEYS }).ended;
+    expect(errorOf(ended).code).to.equal("recipient-missing");
+    expect(existsSync(join(founder.home, "bare", "invitations", "north.txt"))).to.equal(false);
   });
 
   it("writes invitations and keys without waiting, and says that a repeated command has changed nothing", async () => {
@@ -165,6 +173,7 @@ describe("a founding by invitation", function () {
     expect(await complaints(north)).to.deep.equal([]);
     expect(await complaints(registrar)).to.deep.equal([]);
     expect(await complaints(founder)).to.deep.equal([]);
+    expect(await readdir(founder.file("spare-root"))).to.include.members(["passphrase.age", "spare-naming.sig"]);
 
     expect((await registrar.run("mesh status --mesh " + registrar.file("mesh.json"))).timeLeft.seconds).to.be.above(
       86_400,
