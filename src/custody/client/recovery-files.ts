@@ -22,6 +22,7 @@ import {
   readLimited,
   writeAtomically,
   writeIfAbsent,
+  writeOutside,
 } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { RECOVERY_STANZA, keepPrevious } from "../../base/runtime/key-material.js";
@@ -166,7 +167,7 @@ export async function writeRecoveryFile({
     await writeAtomically(note.path, [digest, content.pin, note.recipient, present ?? ""].join(" "));
   }
   if (earlier !== undefined) await keepPrevious(dirname(path), [basename(path)]);
-  if (present !== undefined && earlier === undefined) await writeAtomically(path, written);
+  if (present !== undefined && earlier === undefined) await writeOutside(path, written);
   else if (!(await writeIfAbsent(path, written))) throw recoveryExists(path);
   return digest;
 }
