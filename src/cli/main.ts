@@ -27,7 +27,10 @@ async function main(): Promise<void> {
     // A reader such as `head` closes the pipe before everything is written.
     if (error.code === "EPIPE") process.exit();
     if (!isUnwritable(error)) throw error;
-    process.exitCode ||= exitCode(fileError("the standard output", error));
+    if (process.exitCode) return;
+    const lost = fileError("the standard output", error);
+    process.stderr.write(`error: ${lost.message} (${lost.code})\n`);
+    process.exitCode = exitCode(lost);
   });
   await loadHttpAlone();
   const { run } = await import("./program.js");
