@@ -1,7 +1,6 @@
 /** Backup of a data folder of any role, also while its process runs. */
 import { createHash } from "node:crypto";
 import { copyFileSync, realpathSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { buffer } from "node:stream/consumers";
@@ -9,7 +8,7 @@ import { buffer } from "node:stream/consumers";
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { type AgeLock, ageEncrypted, recipientsOfKeysIn } from "../../base/runtime/age.js";
-import { writeAtomically } from "../../base/runtime/atomic-file.js";
+import { writeOutside } from "../../base/runtime/atomic-file.js";
 import { RECIPIENT_FILE } from "../../base/runtime/backup-recipient.js";
 import { roleOfFolder, setAside } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError, hasCode } from "../../base/runtime/errors.js";
@@ -20,6 +19,7 @@ import { outputFile, writeOutput } from "../../base/runtime/output.js";
 import { sealOf } from "../../base/runtime/passphrase.js";
 import { expectResealed } from "../../base/runtime/resealed.js";
 import { openSalt } from "../../base/runtime/sealed-file.js";
+import { makeTemporaryFolder, removeTemporaryFolder } from "../../base/runtime/temporaries.js";
 import { decodeText } from "../../base/statements/text.js";
 import { type LeftOut, type Manifest, hashed, packed } from "./archive.js";
 import { HiddenCopy } from "./hidden-copy.js";
@@ -119,7 +119,7 @@ export async function backUp(
     const previous = await writeArchive(out, hashed(ageEncrypted(content, lock, BACKUP_STANZA), hash));
     return { ...manifest, sha256: bytesToHex(hash.digest()), changing, previous };
   } finally {
-    await rm(copy, { recursive: true, force: true });
+    await removeTemporaryFolder(copy);
   }
 }
 
@@ -169,7 +169,7 @@ async function writeArchive(out: string, content: AsyncIterable<Uint8Array>): Pr
     yield* content;
     previous = await setAside(path);
   }
-  if (file !== undefined && (await keyMaterialIn(file)) === BACKUP) await writeAtomically(file, thenSetAside(file));
+  if (file !== undefined && (await keyMaterialIn(file)) === BACKUP) await writeOutside(file, thenSetAside(file));
   else await writeOutput(out, content);
   return previous;
 }
@@ -195,7 +195,7 @@ async function scratchFor(out: string, root: string): Promise<string> {
   const parent = isFile ? dirname(resolve(out)) : tmpdir();
   try {
     if (!`${realpathSync(parent)}${sep}`.startsWith(`${root}${sep}`))
-      return await mkdtemp(join(parent, ".swarmkeep-backup-"));
+      return await makeTemporaryFolder(join(parent, ".swarmkeep-backup-"));
   } catch (error) {
     throw fileError(parent, error);
   }

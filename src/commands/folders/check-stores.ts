@@ -1,11 +1,12 @@
 /** Reads the journals and databases of a backup, whose files arrive in the order of their names. */
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, posix } from "node:path";
 
 import { fileError } from "../../base/runtime/errors.js";
 import { SEGMENT_NAME, checkSegment } from "../../base/runtime/journal.js";
 import { damageOfDatabase } from "../../base/runtime/sqlite.js";
+import { makeTemporaryFolder, removeTemporaryFolder } from "../../base/runtime/temporaries.js";
 import { visibleText } from "../../base/statements/text.js";
 import { damagedBackup } from "./check-keys.js";
 
@@ -53,7 +54,7 @@ export class StoreCheck {
     if (file.content.length === 0) throw damagedBackup(`the database ${file.path} is empty`);
     let [folder, damage]: (string | undefined)[] = [];
     try {
-      folder = await mkdtemp(join(tmpdir(), "swarmkeep-check-"));
+      folder = await makeTemporaryFolder(join(tmpdir(), "swarmkeep-check-"));
       const copy = join(folder, "copy.sqlite");
       await writeFile(copy, file.content);
       if (log !== undefined) await writeFile(`${copy}-wal`, log);
@@ -61,7 +62,7 @@ export class StoreCheck {
     } catch (error) {
       throw fileError(tmpdir(), error);
     } finally {
-      if (folder !== undefined) await rm(folder, { recursive: true, force: true });
+      if (folder !== undefined) await removeTemporaryFolder(folder);
     }
     if (damage !== undefined) throw damagedBackup(`the database ${file.path}: ${visibleText(damage)}`);
     this.#count++;

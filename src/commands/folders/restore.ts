@@ -1,9 +1,9 @@
 /** Restores a data folder from its backup. The folder appears only when the whole archive was read and is on disk. */
-import { existsSync, readdirSync, realpathSync } from "node:fs";
-import { chmod, mkdtemp, readdir, rename, rm } from "node:fs/promises";
+import { existsSync, readdirSync, realpathSync, renameSync } from "node:fs";
+import { chmod, readdir, rename } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 
-import { PRIVATE_FOLDER, makeFolder, syncFolder } from "../../base/runtime/atomic-file.js";
+import { PRIVATE_FOLDER, makeFolder, syncFolder, syncPathBlocking } from "../../base/runtime/atomic-file.js";
 import { hasDataFolder, markAsRestored, roleOfFolder, setAside } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, fileError } from "../../base/runtime/errors.js";
 import { failpoint } from "../../base/runtime/failpoint.js";
@@ -11,6 +11,7 @@ import { syncAll } from "../../base/runtime/file-group.js";
 import { lockHolder, takeLock } from "../../base/runtime/lock.js";
 import { isSealed, readPassphrase } from "../../base/runtime/passphrase.js";
 import { isWindows } from "../../base/runtime/windows-files.js";
+import { makeTemporaryFolder, removeTemporaryFolder } from "../../base/runtime/temporaries.js";
 import { dateApprovedMasters } from "../../shards/node/approved-masters.js";
 import { type ArchiveSource, type Manifest, badBackup, unpack } from "./archive.js";
 import { openSecrets } from "./earlier-secrets.js";
@@ -66,7 +67,7 @@ export async function restore(
   let laterShards: readonly string[] = [];
   try {
     await makeFolder(parent);
-    draft = await mkdtemp(join(parent, UNPACKING));
+    draft = await makeTemporaryFolder(join(parent, UNPACKING));
     const { manifest, passphrase } = await unpackChecked(archive, draft, options);
     if (isTaken) {
       await expectRole(folder, manifest.role);
@@ -98,7 +99,7 @@ export async function restore(
   } catch (error) {
     throw fileError(folder, error);
   } finally {
-    if (draft !== undefined) await rm(draft, { recursive: true, force: true });
+    if (draft !== undefined) await removeTemporaryFolder(draft);
     await lock?.release();
   }
 }
@@ -198,7 +199,8 @@ async function moveContent(draft: string, folder: string): Promise<void> {
   await chmod(folder, PRIVATE_FOLDER);
   const paths = readdirSync(draft).map((name) => join(draft, name));
   const last = join(draft, "folder.json");
-  for (const path of paths.filter((one) => one !== last)) await rename(path, join(folder, basename(path)));
-  await syncFolder(folder);
-  await rename(last, join(folder, basename(last)));
+  // Synchronous, so that no signal leaves a part, which a repetition would refuse.
+  for (const path of paths.filter((one) => one !== last)) renameSync(path, join(folder, basename(path)));
+  syncPathBlocking(folder);
+  renameSync(last, join(folder, basename(last)));
 }

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { open, readFile, readdir, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
@@ -9,7 +10,8 @@ import { expect } from "chai";
 import { writeOutput } from "../../../src/base/runtime/output.js";
 import { makeTemporaryFolder, removeTemporaryFolder } from "../../../src/base/runtime/temporaries.js";
 import { openUnnamed } from "../../../src/base/runtime/unnamed-file.js";
-import { TYPESCRIPT } from "../../tools.js";
+import { MAIN } from "../../cli/command-line.js";
+import { TYPESCRIPT, run } from "../../tools.js";
 import { removeScratchFolders, scratchFolder } from "./scratch.js";
 
 const moduleOf = (name: string): string =>
@@ -121,6 +123,13 @@ describe("an output whose writer is interrupted", () => {
     await utimes(join(folder, idle), 1, 1);
     await writeOutput(out, "next");
     expect(await readdir(folder)).to.have.members([fresh, "out"]);
+  });
+
+  it("a command whose standard output is on a full disk fails, and says so", async function () {
+    if (!existsSync("/dev/full")) return this.skip();
+    const { code, stderr } = await run("sh", ["-c", '"$0" "$1" completion bash > /dev/full', process.execPath, MAIN]);
+    expect(code, stderr).to.equal(3);
+    expect(stderr).to.contain("the standard output cannot be written");
   });
 
   it("an output can have a name of the greatest length", async () => {

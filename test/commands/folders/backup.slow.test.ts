@@ -202,7 +202,11 @@ describe("backup and restore", () => {
     await backUp();
     expect((await swarmkeep(restoring(), { SWARMKEEP_FAILPOINT: "restore.before-rename" })).code).to.equal(null);
     expect(existsSync(target)).to.equal(false);
+    const drafts = async (): Promise<string[]> =>
+      (await readdir(join(target, ".."))).filter((name) => name.startsWith(".swarmkeep-restore-"));
+    expect(await drafts()).to.have.length(1);
     await json(restoring());
+    expect(await drafts()).to.deep.equal([]);
   });
 
   describe("of an invalid archive", () => {
