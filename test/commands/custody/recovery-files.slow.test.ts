@@ -15,6 +15,7 @@ import { openCustodyKeys } from "../../../src/custody/client/library.js";
 import { readRecoveryFile } from "../../../src/custody/client/recovery-files.js";
 import { createCustomer, customerFolder, localCustomer } from "../../../src/local/local-custody.js";
 import { openWorkspace } from "../../../src/local/workspace.js";
+import { NO_BACKUP_KEYS } from "../../backup-key.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { MAIN, PASSPHRASE, expectSentence } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
@@ -43,7 +44,11 @@ describe("the recovery files of a new key", () => {
 
   const at = (...names: string[]): string => join(folder, ...names);
   const on = (client: Client, words: readonly string[], variables = {}) =>
-    swarmkeepInProcess([...words, "--data", at(client)], { SWARMKEEP_PASSPHRASE: PASSPHRASE, ...variables });
+    swarmkeepInProcess([...words, "--data", at(client)], {
+      SWARMKEEP_PASSPHRASE: PASSPHRASE,
+      ...NO_BACKUP_KEYS,
+      ...variables,
+    });
   async function done(client: Client, words: readonly string[], variables = {}): Promise<string> {
     const { code, stdout, stderr } = await on(client, words, variables);
     expect(code, stderr).to.equal(0);

@@ -125,7 +125,7 @@ describe("X25519 keys in custody", () => {
       expect(await readdir(dirname(file)))
         .to.include("kept.2.recovery.age")
         .and.not.to.include("kept.1.recovery");
-      expectSentence(await keys("delete", "kept", "--cancel", "--recovery", file), "usage", "identity-missing");
+      expectSentence(await keys("delete", "kept", "--cancel", "--recovery", file), "refused", "wrong-age-key");
       const words = `keys delete kept --cancel --recovery - --data "${at("client")}"`;
       const line = `age -d -i "${at("keeper")}" "${file}" | SWARMKEEP_PASSPHRASE="${PASSPHRASE}" "$0" "${MAIN}" ${words}`;
       expect(await run("sh", ["-c", line, process.execPath], "", 120)).to.include({ stdout: "kept is kept\n" });

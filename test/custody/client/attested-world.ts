@@ -77,7 +77,7 @@ export async function attestedWorld() {
     at = folder.path,
   ): KeyAccess => {
     const ledger = { mesh: { ...file, ...changes, keyDirectory: "" }, privateKey: Wallet.createRandom().privateKey };
-    return connected({ folder: new KeyFolder(at, folder.identity, ledger), custodians });
+    return connected({ folder: new KeyFolder(at, folder.identity, ledger, folder.settings), custodians });
   };
   /** Clients check beacons by the real time, so a delay passes by setting the custodians' clocks back at its start. */
   const clock = { behind: 0, now: () => Date.now() - clock.behind };
