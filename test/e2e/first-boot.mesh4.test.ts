@@ -249,8 +249,7 @@ describe("devices that make their key at first boot", () => {
     });
 
     it("refuses --no-csr for a fleet that permits csr already", async () => {
-      await register("vents", "est", ["V-1"]);
-      expect((await tried("registrar", "fleet", "register", "vents", "--no-csr")).stderr).to.include(
+      expect((await tried("registrar", "fleet", "register", "lamps", "--no-csr")).stderr).to.include(
         "(option-conflict)",
       );
     });
