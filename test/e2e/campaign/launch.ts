@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
+import { BACKUP_VARIABLES } from "../../backup-key.js";
 import { COMPILE_CACHE } from "../../program-caches.js";
 import { TYPESCRIPT, hasTool, run } from "../../tools.js";
 import { noSlowNetwork } from "../network/slow-network.js";
@@ -48,6 +49,7 @@ export async function runIsolated(script: string, folder: string, ...words: stri
       HOME: scratch,
       TMPDIR: scratch,
       NODE_COMPILE_CACHE: COMPILE_CACHE,
+      ...BACKUP_VARIABLES,
     },
     // In its own session, so that its priority applies to nothing else.
     detached: true,
