@@ -111,6 +111,11 @@ describe("swarmkeep-as, during a founding by invitation", function () {
     expect(await machine.run("cat /etc/swarmkeep/operator.passphrase")).to.equal("restored");
   });
 
+  it("a restore of the mesh of up on a new machine gets its folder, since no context names it yet", async () => {
+    const folder = await machine.run("swarmkeep-as own-mesh restore -", { DOES: 'echo "$SWARMKEEP_DATA"' });
+    expect(folder).to.equal("/var/lib/swarmkeep-own-mesh/own-mesh");
+  });
+
   it("starts the units of a site that has joined before only when the command has succeeded", async () => {
     await machine.run(`${JOIN} --no-wait`, { DOES: `${CHAIN}; ${MESH}; echo '{"isJoined":true}' > invited.json` });
     // The wrapper looks for the files once a second.
