@@ -119,7 +119,7 @@ export function registerRoot(mesh: Command): void {
   group
     .command("spare")
     .description("create a spare key in the founder's folder, and name it: only such a key can replace a lost root key")
-    .addOption(recipientOption("the spare key"))
+    .addOption(recipientOption("the spare root key, and each backup,"))
     .option("--lifetime <time>", SUCCESSOR_LIFETIME)
     .addOption(external())
     .addOption(fastKeystore())

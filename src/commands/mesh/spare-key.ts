@@ -6,7 +6,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 
 import type { AgeLock } from "../../base/runtime/age.js";
 import { readIfPresent } from "../../base/runtime/atomic-file.js";
-import { rememberRecipient, rememberedRecipient } from "../../base/runtime/backup-recipient.js";
+import { rememberRecipient } from "../../base/runtime/backup-recipient.js";
 import { seconds, systemClock } from "../../base/runtime/clock.js";
 import { fingerprintOf } from "../../base/runtime/mesh-file.js";
 import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
@@ -45,7 +45,7 @@ export async function requiredSpareLock(
 }
 
 /**
- * Creates a spare key. A folder without a recipient for its backups takes this one.
+ * Creates a spare key. Later backups go to its recipient too, so that one key restores both root keys.
  * @returns the new path of the previous spare key's folder
  */
 export async function makeSpare(
@@ -55,8 +55,7 @@ export async function makeSpare(
 ): Promise<string | undefined> {
   const { path } = operator.folder;
   const [root, now] = [await readRootCertificate(path), seconds(systemClock) - CLOCK_SKEW_SECONDS];
-  if ("recipients" in lock && (await rememberedRecipient(path)) === undefined)
-    await rememberRecipient(path, lock.recipients[0] as string);
+  if ("recipients" in lock) await rememberRecipient(path, lock.recipients[0] as string);
   return createSpare(path, lock, {
     // Each key has its own name, since some TLS software finds an issuer by name alone.
     rootName: `Swarmkeep root after ${bytesToHex(fingerprintOf(root.encoded).subarray(0, 8))}`,

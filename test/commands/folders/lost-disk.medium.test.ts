@@ -157,6 +157,19 @@ describe("a founder's backup", () => {
     expect(await check()).to.contain("is good");
   });
 
+  it("after a spare key for a new recipient, the next backup opens with that key and not with the old one", async () => {
+    const identity = await generateX25519Identity();
+    const next = await identityToRecipient(identity);
+    const { previous } = JSON.parse(
+      await succeeds(onDisk("mesh", "root", "spare", "--recipient", next, "--fast-keystore", "--json")),
+    );
+    await rm(previous, { recursive: true });
+    await succeeds(onDisk("backup", "--out", file));
+    expectSentence(await run(restoring()), "refused", "wrong-age-key");
+    const checked = await succeeds(run(["restore", "--check", file], { SWARMKEEP_BACKUP_IDENTITY: identity }));
+    expect(checked).to.contain("is good");
+  });
+
   it("a typed passphrase is refused if it is weak, or that of the folder", async () => {
     for (const weak of ["", "Summer-2027", "ab".repeat(20)])
       expect(await codeOf(askedLock("the backup", person("", weak)))).to.equal("passphrase-weak");
