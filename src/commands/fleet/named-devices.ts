@@ -6,6 +6,7 @@ import { warn } from "../shared/warning.js";
 import { type FoundDevice, deviceInWords } from "../../fleet/answers/device-finder.js";
 import type { RegistrarFolder } from "../../fleet/registrar-folder.js";
 import { type DeviceSearch, findDevices } from "../../registrar/devices.js";
+import { safeJson } from "./listing.js";
 
 /** Help text that lists the ways to name a device. */
 export const DEVICE = "index, serial number, MAC address, name or certificate serial";
