@@ -242,11 +242,13 @@ describe("custody keys of a client", () => {
         },
       };
     };
-    expect(await codeOf(createKey(client, "second", key))).to.equal("custody-silent");
+    // Only plain recovery files can approve the deletion of the first attempt.
+    const plain = { ...key, recoveryTo: [await scratchFolder(), await scratchFolder()] };
+    expect(await codeOf(createKey(client, "second", plain))).to.equal("custody-silent");
     expect(await codeOf(usableRecord(client.folder, "second"))).to.equal("key-unfinished");
     const givenUp = (await client.folder.read("second")).pending?.record.plan.keyId as Uint8Array;
     isAway = false;
-    const second = await createKey(client, "second", key);
+    const second = await createKey(client, "second", plain);
     client.custodians.coordination = coordination;
     const signature = await client.custodians.sign(second, MESSAGE);
     expect(nativeSignatures.verifyEd25519(second.keys.ed25519, MESSAGE, signature)).to.equal(true);

@@ -16,6 +16,7 @@ import { readKey } from "../../../src/custody/node/share-vault.js";
 import { deleteApproved, permit } from "../client/approving.js";
 import { codeOf, newKey, revokedPins } from "../client/custodian-servers.js";
 import { DAY, HOUR, MESSAGE, type World, announce, openWorld, refreshOf, withhold } from "./custody-world.js";
+import { scratchFolder } from "../../base/runtime/scratch.js";
 import { withoutDiskSynchronisation } from "../../savings.js";
 
 describe("what a custodian keeps of a key", () => {
@@ -115,7 +116,8 @@ describe("what a custodian keeps of a key", () => {
     expect(await codeOf(owner.custodians.sign(unannounced.record, MESSAGE))).to.equal("it worked");
   });
 
-  it("is deleted if the client begins an interrupted creation anew", async () => {
+  it("is deleted if the client begins an interrupted creation anew with plain recovery files", async () => {
+    const key = { ...world.key(), recoveryTo: [await scratchFolder(), await scratchFolder()] };
     const { owner, clock } = world;
     const { coordination } = owner.custodians;
     owner.custodians.coordination = (...given) => {
@@ -124,10 +126,10 @@ describe("what a custodian keeps of a key", () => {
         step === STEP.store && i === 2 ? Promise.reject(new Error("away")) : real.ask(i, step, messages);
       return { ...real, ask };
     };
-    expect(await codeOf(createKey(owner, "again", world.key()))).to.equal("custody-silent");
+    expect(await codeOf(createKey(owner, "again", key))).to.equal("custody-silent");
     owner.custodians.coordination = coordination;
     const givenUp = (await owner.folder.read("again")).pending?.record as KeyRecord;
-    const created = await createKey(owner, "again", world.key());
+    const created = await createKey(owner, "again", key);
     await clock.advance(2 * HOUR);
     for (const { custodian } of world.servers) await custodian?.deleteDue();
     expect((await everywhere(givenUp)).flat()).to.deep.equal([]);
