@@ -9,6 +9,7 @@ import { expect } from "chai";
 import { fromHex0x } from "../../src/base/encoding/hex.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { packageVersion } from "../../src/base/runtime/version.js";
+import type { Finding } from "../../src/commands/doctor/finding.js";
 import type { AcmeCredential } from "../../src/fleet/acme-credential.js";
 import type { MeshStatus } from "../../src/operator/mesh/mesh-status.js";
 import type { Page } from "../../src/explorer/lines.js";
@@ -179,6 +180,21 @@ function scenario(storedBy: Version): void {
   it("reports this version for each validator", async () => {
     const { members } = JSON.parse(await mesh.succeed("operator", "mesh", "status", "--json")) as MeshStatus;
     expect(members.map(({ version }) => version)).to.deep.equal(Array(4).fill(packageVersion()));
+  });
+
+  it("doctor names the steps that remain for a stored mesh, and what cannot change", async () => {
+    const findings = await eventually("its fleets are tightened", async () => {
+      const report = JSON.parse((await mesh.command(".", "doctor", "--json").ended).stdout) as { findings: Finding[] };
+      return report.findings.some(({ message }) => message.includes("is not tightened")) ? undefined : report.findings;
+    });
+    const warnings = findings.filter(({ level }) => level === "warning");
+    const steps = warnings.map(({ remedy = "" }) => /`swarmkeep ([a-z]+ [a-z-]+)/.exec(remedy)?.[1] ?? remedy);
+    const remaining = ["mesh migrate", "fleet erase-keys", ...(storedBy === "0.2.0" ? [] : ["keys init"])];
+    expect(steps).to.include.members(VERSIONS.indexOf(storedBy) < 3 ? remaining : [...remaining, "mesh root"]);
+    // `up` has renewed its grant itself.
+    expect(warnings.filter(({ check }) => check === "deadline")).to.deep.equal([]);
+    const limits = findings.filter(({ permanent }) => permanent).map(({ message }) => message);
+    expect(limits.join("\n")).to.match(/fleet 1 renews a certificate only for \d+ s after its expiry/);
   });
 
   // The other tests need what only later versions store.

@@ -5,7 +5,7 @@ import { shellWord } from "../../base/statements/shell.js";
 import { batchNames, openBatchFolder } from "../../fleet/batch-folder.js";
 import { isWithheld } from "../../fleet/channel-keys/keyed-batch.js";
 import { keptKeys } from "../../fleet/delivered-keys.js";
-import { type Finding, ok, warning } from "./finding.js";
+import { type Finding, limit, ok, warning } from "./finding.js";
 
 const has = (count: number, kind: string): string =>
   `the folder has ${count} ${kind} ${count === 1 ? "key" : "keys"} of devices`;
@@ -31,7 +31,7 @@ export async function checkDeliveredKeys(path: string): Promise<Finding[]> {
   }
   if (needed > 0) {
     const reason = "Later validators and gateways need them, so that cannot be changed while these devices may enrol";
-    findings.push(ok("device-keys", `${has(needed, "pre-shared")}. ${reason}`));
+    findings.push(limit("device-keys", `${has(needed, "pre-shared")}. ${reason}`));
   }
   return findings.length > 0 ? findings : [ok("device-keys", "the folder has no private keys of devices")];
 }

@@ -45,7 +45,7 @@ async function doctor(context: CommandContext, options: DoctorOptions): Promise<
   const [problems, warnings] = [count("problem"), count("warning")];
   const summary = `${problems} ${problems === 1 ? "problem" : "problems"}, ${warnings} ${warnings === 1 ? "warning" : "warnings"}`;
   // Hide the successful checks of nested folders, which would fill the screen for a local mesh.
-  const shown = findings.filter((one) => one.folder === undefined || one.level !== "ok" || one.advice !== undefined);
+  const shown = findings.filter((one) => one.folder === undefined || one.level !== "ok" || one.permanent);
   const lines = [
     `${folder}${role === undefined ? "" : `, role ${shownRole(role)}`}`,
     ...shown.flatMap(linesOf),
@@ -62,8 +62,8 @@ async function doctor(context: CommandContext, options: DoctorOptions): Promise<
 }
 
 /** Formats a finding. Control characters are escaped, because messages may quote other machines. */
-function linesOf({ level, check, folder, message, advice, remedy = advice }: Placed): string[] {
-  const label = level !== "ok" ? level.toUpperCase() : advice === undefined ? level : "ADVICE";
+function linesOf({ level, check, folder, message, permanent, remedy }: Placed): string[] {
+  const label = level !== "ok" ? level.toUpperCase() : permanent ? "LIMIT" : level;
   const start = `${label.padEnd(8)} ${check.padEnd(13)}`;
   const first = `${start} ${visibleText(folder === undefined ? message : `${folder}: ${message}`)}`;
   return remedy === undefined ? [first] : [first, `${" ".repeat(start.length)} ${visibleText(remedy)}`];

@@ -38,14 +38,14 @@ export type Finding = {
   readonly message: string;
   /** Set unless the level is `ok`. */
   readonly remedy?: string;
-  /** A step to a safer setting. The level stays `ok`, so that `--strict` passes for a folder of an earlier version. */
-  readonly advice?: string;
+  /** Marks a weaker setting that cannot be changed. Its level is `ok`, since `--strict` could otherwise never pass. */
+  readonly permanent?: true;
   /** The error code, as listed in docs/reference/errors.md. */
   readonly code?: string;
 };
 
 export const ok = (check: Check, message: string): Finding => ({ check, level: "ok", message });
-export const advised = (check: Check, message: string, advice: string): Finding => ({ ...ok(check, message), advice });
+export const limit = (check: Check, message: string): Finding => ({ ...ok(check, message), permanent: true });
 export const warning = (check: Check, message: string, remedy: string): Finding => ({
   check,
   level: "warning",

@@ -11,7 +11,7 @@ import { readRevoked } from "../../fleet/revocation.js";
 import { overlapsOf } from "../../fleet/shared-scopes.js";
 import type { Fleet } from "../../ledger/projection.js";
 import { auditEntries } from "../../registrar/audit/read.js";
-import { type Finding, ok, warning } from "./finding.js";
+import { type Finding, limit, warning } from "./finding.js";
 
 const SHOWN = 10;
 
@@ -30,7 +30,7 @@ function equalScopes(own: readonly Fleet[], fleets: readonly Fleet[]): Finding[]
   return [...new Set(own.flatMap(({ policy }) => [...policy.scopes]).filter(isGroup))].flatMap((scope) => {
     const sharing = fleets.filter(({ policy }) => policy.scopes.includes(scope)).map(({ fleetId }) => fleetId);
     if (sharing.length === 1) return [];
-    return ok(
+    return limit(
       "fleets",
       `fleets ${listed(sharing)} share the scope ${scope}, which cannot be changed: their devices pass as each other's, unless verifiers name devices`,
     );
@@ -54,7 +54,7 @@ async function foreignScopes(
     const foreign = inForeignGroup(scope);
     if (foreign === undefined) return [];
     const devices = `devices ${base} to ${base + count - 1} of fleet ${fleetId}, in the batch ${name},`;
-    return ok("fleets", `${devices} were given ${foreign}; a batch's scope cannot be changed`);
+    return limit("fleets", `${devices} were given ${foreign}; a batch's scope cannot be changed`);
   });
   const folder = { file: (...names: string[]): string => join(path, ...names) };
   if (!existsSync(folder.file("audit", "audit.sqlite"))) {

@@ -1,6 +1,6 @@
 /** Checks for signs that the root key is lost, or that somebody else uses it. */
 import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { RECIPIENT_FILE } from "../../base/runtime/backup-recipient.js";
@@ -17,7 +17,7 @@ import {
   requestFolder,
 } from "../../operator/mesh/root-ca.js";
 import { IF_STOLEN, readLeftOut, readRoots } from "../../operator/mesh/root-state.js";
-import { hasUnnamedSpare } from "../../operator/roots/spare-folder.js";
+import { hasUnnamedSpare, spareFolder } from "../../operator/roots/spare-folder.js";
 import { type Finding, ok, warning } from "./finding.js";
 
 export async function checkLeftOut(ledger: MeshLedger): Promise<Finding[]> {
@@ -54,14 +54,10 @@ export async function checkRootKey(ledger: MeshLedger, folder: string): Promise<
       "Unless the key is held externally, restore a backup, or run `swarmkeep mesh root replace --spare FOLDER`.";
     return [warning("root-key", "this folder has neither the root key nor a link to it", remedy)];
   }
-  if (existsSync(namedSpareFile(folder, root.encoded))) {
-    // Earlier versions of `mesh create` put it there, under the founder's passphrase.
-    const spare = resolve(folder, "..", "spare-root");
-    if (!existsSync(join(spare, "root.pem"))) return [ok("root-key", "the root key has named a spare key")];
-    const remedy = "Move that folder to an offline medium, so that one fault or theft cannot take both keys.";
-    return [warning("root-key", `the spare key is still on this machine, in ${spare}`, remedy)];
-  }
-  return [missingSpare(folder)];
+  if (!existsSync(namedSpareFile(folder, root.encoded))) return [missingSpare(folder)];
+  if (existsSync(spareFolder(folder))) return [ok("root-key", "the root key has named a spare key")];
+  // Up to 0.7.0, a spare key was kept elsewhere, under the founder's passphrase.
+  return [missingSpare(folder, "backups lack the spare key, so it may not open after the loss of this machine")];
 }
 
 /** Checks that a founder whose mesh is not deployed yet has a spare key, unless its root is external. */
@@ -71,8 +67,10 @@ export async function checkFirstSpare(folder: string): Promise<Finding[]> {
   return [hasUnnamedSpare(folder) ? ok("root-key", "a spare key waits for the founding") : missingSpare(folder)];
 }
 
-function missingSpare(folder: string): Finding {
-  const message = "this folder has no record of a spare key, without which a lost root key cannot be replaced";
+function missingSpare(
+  folder: string,
+  message = "this folder has no record of a spare key, without which a lost root key cannot be replaced",
+): Finding {
   const option = existsSync(join(folder, RECIPIENT_FILE)) ? "" : " --recipient age1...";
   return warning("root-key", message, `Create one, and then a backup: \`swarmkeep mesh root spare${option}\`.`);
 }

@@ -16,7 +16,7 @@ import { type MeshParameters, parametersAt } from "../../committee/client/parame
 import { openInventory } from "../../fleet/inventory/inventory.js";
 import { listedFleets } from "../../operator/mesh/budget-move.js";
 import { survivedText } from "../../operator/mesh/outage-summary.js";
-import { type Finding, ok, warning } from "./finding.js";
+import { type Finding, limit, ok, warning } from "./finding.js";
 
 export async function checkOutageBudget(ledger: MeshLedger): Promise<Finding> {
   return budgetFinding(await parametersAt(ledger.contracts.anchor), await listedFleets(ledger));
@@ -30,7 +30,7 @@ export function budgetFinding(times: MeshParameters, mesh: ListedFleets): Findin
       : `devices survive an outage of only ${survivedText(times)}`;
   const outage = reachableOutage(times, mesh);
   if (outage === undefined)
-    return ok(
+    return limit(
       "upgrade",
       `${short}; this cannot be changed, since the mesh's periods and fleets permit no longer lists`,
     );
@@ -54,7 +54,7 @@ export async function checkLifetimes(
     const longest = Number(policy.maximumLifetime);
     const ofFleet = shortfallOf(longest, outage);
     if (ofFleet !== undefined)
-      return ok(
+      return limit(
         "fleets",
         `certificates of fleet ${fleetId} ${ofFleet}; this cannot be changed, but new fleets get ${needed}`,
       );
@@ -63,7 +63,7 @@ export async function checkLifetimes(
       const shortfall = facts.registered?.fleetId === Number(fleetId) && shortfallOf(facts.lifetimeSeconds, outage);
       if (!shortfall) return [];
       const remedy = `a batch cannot be changed, but each of its devices can run \`${renewal}\``;
-      return ok("fleets", `first certificates of the batch ${name} ${shortfall}; ${remedy}`);
+      return limit("fleets", `first certificates of the batch ${name} ${shortfall}; ${remedy}`);
     });
     const term = trustedTerm(projection, fleetId);
     const ofRecords = term && shortfallOf(maximumAgeOf(term.current), outage);

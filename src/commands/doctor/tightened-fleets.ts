@@ -9,7 +9,7 @@ import { describeLockOut, lockOutRemedy, lockedOutClients } from "../../fleet/lo
 import { type RegistrarFolder, openSharedRegistrar } from "../../fleet/registrar-folder.js";
 import { tighteningsOf, untightenedRisk } from "../../fleet/tightening.js";
 import type { Fleet } from "../../ledger/projection.js";
-import { type Finding, ok, warning } from "./finding.js";
+import { type Finding, limit, ok, warning } from "./finding.js";
 
 /**
  * @param path of the registrar's folder
@@ -78,5 +78,5 @@ function permanentLimits({ fleetId, policy }: Fleet): Finding[] {
     policy.graceSeconds < LIFETIMES.maximum &&
       `renews a certificate only for ${policy.graceSeconds} s after its expiry; later, a device enrols again or needs \`swarmkeep fleet allow-renewal\``,
   ];
-  return limits.flatMap((limit) => (limit ? ok("fleets", `fleet ${fleetId} ${limit}. That cannot be changed`) : []));
+  return limits.flatMap((text) => (text ? limit("fleets", `fleet ${fleetId} ${text}. That cannot be changed`) : []));
 }

@@ -52,7 +52,7 @@ export function committeeAfter(mesh: ProductionMesh, name: string, epoch: number
 export async function doctorsRemarks(mesh: ProductionMesh, name: string): Promise<string[]> {
   const { stdout } = await mesh.on(name).attempt(`swarmkeep-as ${roleOf(name)} doctor --json`);
   return (JSON.parse(stdout) as { findings: Finding[] }).findings
-    .filter(({ level, advice }) => level !== "ok" || advice !== undefined)
+    .filter(({ level, permanent }) => level !== "ok" || permanent)
     .map(({ check, message }) => `${name}: ${check}: ${message}`);
 }
 

@@ -445,6 +445,8 @@ describe("the founder of a mesh whose root key is stolen", function () {
     expect(await found(), "before the root has named it").to.match(/^warning: .*no record of a spare/);
     await nameSpare(work);
     expect(await found()).to.match(/^ok/);
+    await rm(folder.file("spare-root"), { recursive: true });
+    expect(await found(), "as in a folder of 0.7.0").to.match(/^warning: backups lack the spare key/);
   });
 
   it("cannot give certified keys another --crl-url without --again", async () => {
