@@ -157,15 +157,11 @@ describe("a device's memory of heads", () => {
   });
 
   it("a verifying command goes on with its own proof if all validators stay silent", async () => {
-    await whileServing(
-      [1, 2, 3, 4],
-      () => new Promise(() => undefined),
-      async () => {
-        const { stdout, stderr } = await swarmkeepInProcess([...commands()[1]!, "--data", device]);
-        expect(stdout).to.match(/^accepted/);
-        expect(stderr).to.match(/^warning: the revocation list is .* old, and too few validators/);
-      },
-    );
+    await whileServing([1, 2, 3, 4], (() => new Promise(() => undefined)) as unknown as Handler, async () => {
+      const { stdout, stderr } = await swarmkeepInProcess([...commands()[1]!, "--data", device]);
+      expect(stdout).to.match(/^accepted/);
+      expect(stderr).to.match(/^warning: the revocation list is .* old, and too few validators/);
+    });
   });
 
   it("lets no command accept a device whose revocation the running agent has seen", async () => {
