@@ -263,6 +263,7 @@ Epoch, period and unbonding have their defaults. Phases last 600 s, and probatio
 Heads last 600 s and are signed every minute, ten times as often as by default. The stored certificates have
 random keys, so from 0.6.0 on each signer also records and logs every request as a re-enrolment.
 
+From 0.8.0 on, a requested handover also compares all records, as a scheduled one does once a week.
 The values are of one run on the EPYC. **A slower processor [misses the
 goal](measurements.md#handover-at-a-million-devices).**`,
   },
