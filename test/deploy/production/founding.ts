@@ -88,8 +88,6 @@ export class Founding {
       writeFileSync(mesh.pathOn(name, "token.txt"), `${rows.find((row) => row.includes(serial))}\n`);
     await this.#follow("device join");
     writeFileSync(mesh.pathOn("gateway", /\/etc\/nginx\/[\w./]+/.exec(page)?.[0] ?? ""), blockIn("nginx", page));
-    const LINE = /`(worker_shutdown_timeout .*?)`/.exec(page)?.[1] ?? "";
-    await mesh.on("gateway").run('sed -i "1i $LINE" /etc/nginx/nginx.conf', { LINE });
     for (const unit of ["swarmkeep-reload", "swarmkeep-device"]) await this.#follow(unit);
     mesh.variables["NAME"] = /[\w.]+\.swarm\.internal/.exec((await this.#follow("device show")).join())?.[0] ?? "";
     await this.#follow("curl");
