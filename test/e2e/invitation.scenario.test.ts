@@ -164,7 +164,7 @@ describe("a founding by invitation", function () {
     expect(errorOf(await south.start(moved).ended).code).to.equal("address-fixed");
   });
 
-  it("has the safe settings, so that doctor only asks to take the spare key away", async () => {
+  it("has the safe settings, so that doctor has nothing to remark", async () => {
     const north = sites[0] as Machine;
     const complaints = async (machine: Machine): Promise<string[]> =>
       (await machine.run(`doctor --data ${machine.file()}`)).findings
