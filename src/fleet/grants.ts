@@ -78,7 +78,7 @@ export async function grantedScopes(ledger: MeshLedger, registrar: string): Prom
 
 /**
  * Returns the registrar's grant with this number. Without a number, returns its only device grant, or the only one that
- * is not used up, expired or replaced by one that ends later.
+ * is not used up, expired or replaced by one that ends later and is at least as large.
  * @param choice.except a grant that must not be chosen by default
  * @param choice.needed scopes of the fleet; grants that lack one are chosen only if all do, so that the caller names the scope
  * @throws SwarmkeepError `no-grant`
@@ -104,8 +104,11 @@ async function withRoom(ledger: MeshLedger, grants: readonly Grant[]): Promise<r
   const now = await blockTime(ledger.endpoint);
   const rests = await Promise.all(grants.map(({ grantId }) => ledger.contracts.fleets.grantOf(grantId)));
   const usable = grants.filter(({ expiry }, i) => expiry >= now && rests[i]?.remaining !== 0n);
-  const isRenewed = ({ expiry, scopes }: Grant): boolean =>
-    usable.some((later) => later.expiry > expiry && scopes.every((scope) => later.scopes.includes(scope)));
+  const isRenewed = ({ expiry, indexes, scopes }: Grant): boolean =>
+    usable.some(
+      (later) =>
+        later.expiry > expiry && later.indexes >= indexes && scopes.every((scope) => later.scopes.includes(scope)),
+    );
   return usable.filter((grant) => !isRenewed(grant));
 }
 

@@ -68,7 +68,11 @@ export async function revoke(mesh: Mesh, words: number[], masks: bigint[]): Prom
 }
 
 /** Gives a grant of 1,000 devices by a statement of the swarm. */
-export async function giveGrant(mesh: Mesh, registrar: string, change: { scopes?: string[]; expiry?: bigint } = {}) {
+export async function giveGrant(
+  mesh: Mesh,
+  registrar: string,
+  change: { scopes?: string[]; expiry?: bigint; indexes?: bigint } = {},
+) {
   const salt = word(await mesh.fleets.grantCount());
   const grant = { registrar, scopes: SCOPES, indexes: 1_000n, candidates: 0n, expiry: FAR, salt, ...change };
   const scopesHash = getBytes(keccak256(AbiCoder.defaultAbiCoder().encode(["string[]"], [grant.scopes])));

@@ -201,6 +201,15 @@ describe("remedies at the current contracts", () => {
     expect([...chosen.scopes]).to.deep.equal(["grp:depot"]);
   });
 
+  it("choose a grant that ends later only if it is no smaller", async () => {
+    const chosen = () => grantOf(world.ledger, REGISTRAR.address, undefined);
+    const { indexes, expiry } = await chosen();
+    await giveGrant(world.mesh, REGISTRAR.address, { expiry: expiry + 1n, indexes: 1n });
+    expect(await codeOf(chosen())).to.equal("no-grant");
+    await giveGrant(world.mesh, REGISTRAR.address, { expiry: expiry + 2n, indexes });
+    expect(await chosen()).to.include({ expiry: expiry + 2n });
+  });
+
   it("let a registrar hand a fleet over, and continue one under its second grant", async () => {
     const { ledger, mesh } = world;
     await giveGrant(mesh, REGISTRAR.address);
