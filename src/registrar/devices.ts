@@ -119,10 +119,17 @@ export async function findIndexes(
 ): Promise<{ readonly indexes: readonly number[]; readonly warnings: readonly string[] }> {
   if (withinFleets === undefined && names.every((name) => typeof name === "number"))
     return { indexes: [...new Set(names.map(expectIndex))], warnings: [] };
+  const { devices, warnings } = await findToChange(session, names, { withinFleets });
+  return { indexes: [...new Set(devices.map(({ index }) => index))], warnings };
+}
+
+/** Same as `findDevices`, with a warning if a label may have reached only a copy of its device. */
+export async function findToChange(
+  session: RegistrarSession,
+  names: readonly DeviceName[],
+  { withinFleets }: Confined,
+): Promise<NamedDevices> {
   const { devices, warnings } = await findDevices(session.registrar, names, { withinFleets });
   const copy = await possibleCopy(session, devices, { withinFleets });
-  return {
-    indexes: [...new Set(devices.map(({ index }) => index))],
-    warnings: [...warnings, ...(copy === undefined ? [] : [copy.message])],
-  };
+  return { devices, warnings: copy === undefined ? warnings : [...warnings, copy.message] };
 }

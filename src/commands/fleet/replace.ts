@@ -83,12 +83,9 @@ async function replaceDevice(context: CommandContext, options: ReplaceOptions, d
     devicePassphrase: file === undefined ? undefined : await readPassphrase({ file }),
   };
   await withSession(context, async (session) => {
-    const {
-      predecessor,
-      hardware,
-      warnings: padding,
-    } = await session.connected(async (connection) => {
+    const { predecessor, hardware } = await session.connected(async (connection) => {
       const lineage = await lineageOf(session, connection, request);
+      for (const warning of lineage.warnings) warn(context, warning);
       return { ...lineage, hardware: await spareOf(session, connection, lineage, request) };
     });
     const name = await nameOfFleet(session.folder, predecessor.fleetId);
@@ -99,7 +96,7 @@ async function replaceDevice(context: CommandContext, options: ReplaceOptions, d
     await confirmDevices(context, "revoke permanently and replace", named, options);
     // By index, since the name may have passed to another device during the question.
     const { warnings, ...result } = await replace(session, { ...request, device: predecessor.device.index });
-    for (const warning of [...padding, ...warnings]) warn(context, warning);
+    for (const warning of warnings) warn(context, warning);
     // A successor that has enrolled gets no code, and needs no token.
     if (writeToken !== undefined && (result.code !== null || predecessor.batch.facts.firstBoot === undefined)) {
       const expires = await writeToken(result.successor, request.lifetimeSeconds);

@@ -66,11 +66,14 @@ export const CONTINUABLE: { readonly [Name in keyof WritingOperations]: Continua
   },
   revoke: revokeOnce,
   async replace(session, request, attempt) {
+    const warnings: string[] = [];
     const device = await noted(attempt, async () => {
-      const { predecessor } = await session.connected((connection) => lineageOf(session, connection, request));
-      return predecessor.device.index;
+      const lineage = await session.connected((connection) => lineageOf(session, connection, request));
+      warnings.push(...lineage.warnings);
+      return lineage.predecessor.device.index;
     });
-    return replace(session, { ...request, device });
+    const result = await replace(session, { ...request, device });
+    return { ...result, warnings: [...warnings, ...result.warnings] };
   },
   async setProfile(session, request, attempt) {
     // A wrong profile leaves no note.

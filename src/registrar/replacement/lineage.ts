@@ -11,7 +11,7 @@ import { revokedAlready } from "../../fleet/revocation.js";
 import { listedKeyHash } from "../../fleet/tls-only-keys.js";
 import { batchPath } from "../batches.js";
 import type { Connection } from "../connections.js";
-import { findDevices } from "../devices.js";
+import { findToChange } from "../devices.js";
 import { recordedCertificates } from "../enrolments.js";
 import type { ReplaceRequest } from "../operations/replace-types.js";
 import type { RegistrarSession } from "../session.js";
@@ -38,7 +38,7 @@ export async function lineageOf(
   request: ReplaceRequest,
 ): Promise<Lineage> {
   const spare = spareLabels(request);
-  const { devices, warnings } = await findDevices(turn.registrar, [request.device], request);
+  const { devices, warnings } = await findToChange(turn, [request.device], request);
   const [{ index, by }] = devices as [(typeof devices)[number]];
   const inventory = await openInventory(turn.folder);
   const named = await predecessorAt(turn, inventory, index);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
-import { type OnboardRequest, hold, onboard, provision, register, revoke } from "../../../src/api/registrar.js";
+import { type OnboardRequest, hold, onboard, once, provision, register, revoke } from "../../../src/api/registrar.js";
 import { checkMissingFleets } from "../../../src/commands/doctor/missing-fleets.js";
 import { serversOf } from "../../../src/local/local-acme.js";
 import type { LocalMesh } from "../../../src/local/local-mesh.js";
@@ -113,5 +113,13 @@ describe("a registrar's new fleet", () => {
     expect(await run("revoke --device index:512 --yes")).to.include({ code: 0 });
     const { warnings } = await hold(session, { devices: ["serial:M-2"], withinFleets: [fleet] });
     expect(warnings.join()).to.contain("may be only a copy").and.not.contain("256");
+  });
+
+  it("a replacement by serial number warns while a missing fleet may have the real device", async () => {
+    await loseFleet();
+    await onboard(session, { ...requestOf("meters", "M-1", "M-2"), newFleet: true });
+    expect((await run("fleet replace M-1 --yes")).stderr).to.contain("device 512 (M-1) may be only a copy");
+    const { warnings } = await once(session, { caller: "test", key: "repair" }, "replace", { device: "M-2" });
+    expect(warnings.join()).to.contain("device 513 (M-2) may be only a copy");
   });
 });
