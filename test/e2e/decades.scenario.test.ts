@@ -67,13 +67,14 @@ function scenario(): void {
       ...["shelved", "revoked"].map((name, i) =>
         run(name, "device init", at("mesh", "registrar", "batches", "lamps", "devices", String(i))),
       ),
-      run("registrar", "revoke --device index:1 --yes"),
       run(
         "customer",
         "keys create archive --kind x25519 --threshold 3 --custodians 5 --candidates",
         at("mesh", "customer", "candidates"),
       ),
     ]);
+    // Only now, since `up` erases the delivered key of a revoked device.
+    await run("registrar", "revoke --device index:1 --yes");
     await run("customer", "keys encrypt archive", at("letter"), "--out", at("letter.age"));
 
     const clientOf = (root: string, line: RegExp) =>
