@@ -122,8 +122,8 @@ export const DEADLINES = {
   },
   "sealed-data": {
     name: "the retention of sealed data",
-    lasts: "100 years, or `--retain`",
-    stops: "the device refuses the data, and a later rotation erases the last key",
+    lasts: "`--retain`; without it, 90 days on the device only",
+    stops: "the device refuses the data, and under `--retain` the registrar erases the last key",
     command: "shards delegate",
     warningSeconds: 7 * DAY,
   },

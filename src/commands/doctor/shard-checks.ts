@@ -16,7 +16,7 @@ export async function checkShards(ledger: MeshLedger, account: string, path: str
   const findings = differences.map((one): Finding => ({ ...failure("shards", one), level: "warning" }));
   for (const fleetId of existsSync(folder) ? await fleetsIn(folder) : []) {
     if (!(await keepsUnchosen(folder, fleetId))) continue;
-    const kept = `the keys to earlier sealed data of fleet ${fleetId} are kept, since this folder cannot tell whether somebody chose their retention`;
+    const kept = `the keys to earlier sealed data of fleet ${fleetId} are kept, since nobody is known to have chosen their retention`;
     const isJoint = (await readOwnOrder(folder, fleetId)) !== undefined;
     const choice = `; to erase them at their dates, run \`swarmkeep shards generate --fleet ${fleetId} --retain 90d\``;
     findings.push(ok("shards", kept + (isJoint ? "" : choice)));

@@ -59,7 +59,7 @@ export function settingsOptions(command: Command): Command {
     .option("--grace <time>", `grace period in which devices may still use the version; ${kept("1h")}`)
     .option(
       "--retain <time>",
-      `time after the version's end for which its sealed data opens, or 0; ${kept("36500d, or 90d on a device with joint shards")}`,
+      `time after the version's end for which its sealed data opens, or 0; ${kept("90d on the device, and unlimited at the owner or registrar")}`,
     );
 }
 

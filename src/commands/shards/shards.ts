@@ -9,7 +9,7 @@ import { decodeHolders } from "../../shards/core/shard-map.js";
 import { type Run } from "../../shards/client/registrar/shard-folder.js";
 import { checkHolders, replaceHolders } from "../../shards/client/registrar/shard-keeping.js";
 import { type VersionInForce, isWithoutShards, versionInForce } from "../../shards/client/registrar/shard-recovery.js";
-import { type SettingsChanges, nextSettings } from "../../shards/client/registrar/shard-settings.js";
+import { type SettingsChanges, isKnownRetention, nextSettings } from "../../shards/client/registrar/shard-settings.js";
 import { createMaster, createTokenMaster } from "../../shards/client/registrar/shard-master.js";
 import { answerRootRequests } from "../../shards/client/registrar/root-answers.js";
 import { expectStillJoint, leaveJoint, readJointFleet } from "../../shards/client/registrar/joint/rotation.js";
@@ -19,7 +19,7 @@ import { type GeneratorTurn, type ShardEvent, keepShards } from "../../shards/cl
 import { systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { readPin } from "../../base/runtime/passphrase.js";
-import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS, retainedUntil } from "../../shards/keys/retention.js";
+import { DEFAULT_RETAIN_SECONDS, retainedUntil } from "../../shards/keys/retention.js";
 import { masterCode } from "../../shards/core/master-approval.js";
 import { signingMaster } from "../../shards/keys/root-signature.js";
 import { when } from "../../base/statements/time.js";
@@ -134,7 +134,9 @@ export function describeRun(run: Run): { readonly fields: Record<string, number 
       `version      ${version} of fleet ${fleetId}: ${countOf(run)} devices`,
       `shards       ${threshold} of ${shards} rebuild a key, ${replicas} copies of each with ${holders} holders`,
       `valid until  ${until}`,
-      `sealed data  opens until ${retained}`,
+      isKnownRetention(run, retainSeconds)
+        ? `sealed data  opens until ${retained}`
+        : `sealed data  opens at this registrar at any time, and on its device until ${retained}`,
     ].join("\n"),
   };
 }
@@ -260,7 +262,7 @@ function tell(context: CommandContext, event: ShardEvent): void {
   }
 }
 
-const daysOf = (retainSeconds = MAXIMUM_RETAIN_SECONDS): number => Number((retainSeconds / 86_400).toFixed(2));
+const daysOf = (retainSeconds = DEFAULT_RETAIN_SECONDS): number => Number((retainSeconds / 86_400).toFixed(2));
 
 function describeUnconfirmed({ version, order, unconfirmedSeconds }: VersionInForce): string {
   const next = `until one does, later versions get ${daysOf(order.retainSeconds)} days unless --retain is given`;

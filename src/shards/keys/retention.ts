@@ -9,9 +9,8 @@ import { randomBytes } from "node:crypto";
 import { KEY_LENGTH } from "./derivation.js";
 
 const DAY = 86_400;
-/** The default for a device's own keys of joint shards, whose data the owner opens at any time. */
+/** The default for a device's own keys. The owner of joint shards, or the registrar, opens the data later too. */
 export const DEFAULT_RETAIN_SECONDS = 90 * DAY;
-/** A hundred years. It is the default for shards from the registrar, where the retention ends every way to open data. */
 export const MAXIMUM_RETAIN_SECONDS = 36_500 * DAY;
 /** Special expiry value: the version's data can be decrypted only while it is the current version. */
 export const WHILE_IN_FORCE = 0;

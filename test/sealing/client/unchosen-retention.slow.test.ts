@@ -47,21 +47,26 @@ describe("sealed data without a chosen retention", () => {
     return sealed;
   }
 
-  it("data opens on its device and at the registrar years later, unless somebody has chosen a retention", async () => {
+  it("data opens at the registrar years later, but on its device only for 90 days, or with restored keys", async () => {
     await world.generate();
     const { data } = await world.seal("data");
     for (const _ of [2, 3, 4]) await world.generate();
     await passYears();
     expect(await byMaster(data)).to.equal("data");
-    const onDevice = () => textOf(world.shards.open([data], { offline: true }));
-    expect(await world.at(Math.floor(Date.now() / 1_000) + 30 * YEAR, onDevice)).to.equal("data");
-    expect([world.warnings, await doctor()]).to.deep.equal([[], "[]"]);
+    const onDevice = (after: number) =>
+      world.at(Math.floor(Date.now() / 1_000) + after, () => textOf(world.shards.open([data], { offline: true })));
+    expect(await onDevice(89 * DAY)).to.equal("data");
+    await expectFailure(onDevice(100 * DAY), "not-retained");
+    const { content } = await world.withMaster((master) => master.keysOfDevice(1, world.index));
+    await world.shards.restoreKeys(content, { offline: true });
+    expect(await onDevice(30 * YEAR)).to.equal("data");
+    expect(world.warnings).to.deep.equal([]);
   });
 
   it("a registrar keeps the keys of stored versions with 90 days, and doctor says so, until somebody chooses them", async () => {
     const [first, , last] = (await storedWith(90, 90, 90)) as [Buffer, Buffer, Buffer];
     expect(await doctor()).to.contain("shards generate --fleet 1 --retain 90d");
-    expect(await world.generate()).to.include({ retainSeconds: 100 * YEAR });
+    expect(await world.generate()).not.to.have.property("isRetentionChosen");
     await world.generate({ retainSeconds: 30 * DAY });
     const { versions } = await world.withMaster((master) => master.keysOfDevice(1, world.index));
     expect(versions[0]?.until, "the date for a device").to.be.above(Date.now() / 1_000 + 99 * YEAR);
@@ -71,7 +76,7 @@ describe("sealed data without a chosen retention", () => {
       await world.generate();
     }
     expect([await byMaster(first), await byMaster(last)]).to.deep.equal(["data", "data"]);
-    expect(await doctor()).to.contain("cannot tell");
+    expect(await doctor()).to.contain("nobody is known");
 
     expect(await world.generate({ retainSeconds: 90 * DAY })).to.include({ isRetentionChosen: true });
     expect(await world.generate()).to.include({ retainSeconds: 90 * DAY });

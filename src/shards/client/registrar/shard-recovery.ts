@@ -13,7 +13,7 @@ import { type MapName, MAXIMUM_IDS } from "../../core/messages.js";
 import { SwarmkeepError } from "../../../base/runtime/errors.js";
 import { type PlacedEntry, type ShardEntry, checkEntry, decodeEntry, decodePlacedEntry } from "../../keys/entry.js";
 import { holdersOf } from "../../keys/placement.js";
-import { MAXIMUM_RETAIN_SECONDS, retentionOf } from "../../keys/retention.js";
+import { DEFAULT_RETAIN_SECONDS, retentionOf } from "../../keys/retention.js";
 import type { Scheme } from "../../keys/splitting.js";
 import { newestVersion } from "./newest-version.js";
 import { isOfMaster } from "./restored-key.js";
@@ -174,7 +174,7 @@ async function fetchedRetention(
   posted: Run,
   entry: ShardEntry,
 ): Promise<Pick<Run, "retainSeconds" | "nextRetainSeconds">> {
-  const [own, retainSeconds] = [posted.retainSeconds ?? MAXIMUM_RETAIN_SECONDS, retentionOf(entry.salt)];
+  const [own, retainSeconds] = [posted.retainSeconds ?? DEFAULT_RETAIN_SECONDS, retentionOf(entry.salt)];
   const fetched = retainSeconds ?? 0;
   const access = { ...generator, meshId: generator.ledger.mesh.meshId };
   const isInherited = retainSeconds === own || (fetched > own && (await isOfMaster(access, posted, entry)));

@@ -19,7 +19,7 @@ import { EntryTree, encodePlacedEntry, entryLeaf } from "../../keys/entry.js";
 import { type FleetKey, openingKey, wipeFleetKey } from "../../keys/fleet-key.js";
 import { type GeneratedDevice, generateDevice } from "../../keys/generate.js";
 import { MAXIMUM_ONE_TIME_KEYS } from "../../core/joint/settings.js";
-import { MAXIMUM_RETAIN_SECONDS } from "../../keys/retention.js";
+import { DEFAULT_RETAIN_SECONDS, MAXIMUM_RETAIN_SECONDS } from "../../keys/retention.js";
 import { signingMaster } from "../../keys/root-signature.js";
 import { checkSharing } from "../../keys/splitting.js";
 import { type MeshLedger, blockTime, assertNotMoving } from "../../../committee/client/ledger.js";
@@ -233,7 +233,7 @@ async function newRun({ ledger }: Generator, order: ShardSettings, version: numb
     });
   }
   const begun = { subject: 0, version, validFrom: 0, root: "", generated: 0, placed: 0, isOnLedger: false };
-  const { retainSeconds = MAXIMUM_RETAIN_SECONDS } = order;
+  const { retainSeconds = DEFAULT_RETAIN_SECONDS } = order;
   return { ...order, ...begun, ...choiceOf(order), retainSeconds, holders: toHex0x(encodeHolders(holders)), devices };
 }
 

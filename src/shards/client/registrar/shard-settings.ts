@@ -25,7 +25,7 @@ export const FIRST_SETTINGS: Omit<ShardSettings, "fleetId"> = {
 
 export type SettingsChanges = Pick<ShardSettings, "fleetId"> & Partial<ShardSettings>;
 
-/** Whether a retention in a run is certainly not the former default of 90 days, which nobody has chosen. */
+/** Whether a retention in a run is certainly not the default of 90 days, which nobody has chosen. */
 export function isKnownRetention({ isRetentionChosen }: Run, seconds: number | undefined): boolean {
   return seconds !== undefined && (seconds !== DEFAULT_RETAIN_SECONDS || isRetentionChosen === true);
 }

@@ -1,6 +1,6 @@
 /**
  * Finds the versions whose end of retention nobody is known to have chosen, so that the registrar keeps their keys
- * beyond it: those with the former default of 90 days, and those that a restored folder has missed. The key file has
+ * beyond it: those with the default of 90 days, and those that a restored folder has missed. The key file has
  * only dates, so `shards/unchosen-FLEET.json` lists these versions. If it is lost, they are found again.
  */
 import { join } from "node:path";
@@ -61,7 +61,7 @@ export async function erasableVersions(
   const before = stored ?? { examined: 0, unchosen: [] };
   const examined = Math.max(before.examined, newest?.version ?? 0);
   const unchosen: number[] = [];
-  // A choice of 90 days confirms the dates that the former default has set.
+  // A choice of 90 days confirms the dates that the default has set.
   for (const one of newest?.isRetentionChosen ? [] : key.versions.filter(keptBeyond(before, runs, now))) {
     const isChosen = stored === undefined && (await hasChosenRetention(ledger, one, runs));
     if (one.version <= examined && !isChosen) unchosen.push(one.version);

@@ -237,11 +237,11 @@ describe("the daemon of a fleet's shards", () => {
     for (const store of world.stores) store.clear();
     expect(namesOf(await serve(turn, 2))).to.deep.equal(["version-unknown"]);
     await shards().invalidate(1, 0, 2);
+    const { retainSeconds: _, ...onLedger } = YEAR;
     expect(settingsOfRun(lastRun(await serve(turn)))).to.deep.equal({
-      ...YEAR,
+      ...onLedger,
       oneTimeKeys: 1,
       oneTimeType: KEY_TYPE.ed25519,
-      retainSeconds: 36_500 * 86_400,
     });
   });
 
