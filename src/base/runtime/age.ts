@@ -5,6 +5,7 @@
 import type { Identity, Recipient } from "age-encryption";
 
 import { decodeText } from "../statements/text.js";
+import { ageFormOf, hasAgePassphrase } from "./age-form.js";
 import { readLimited } from "./atomic-file.js";
 import { SwarmkeepError, systemCode } from "./errors.js";
 
@@ -16,26 +17,8 @@ export type AgeKey = { readonly identities: readonly (string | Identity)[] } | {
 export type AgeKeySource = (needed: "identity" | "passphrase") => Promise<AgeKey>;
 
 const MAXIMUM_KEY_FILE_BYTES = 65_536;
-/** Covers the version line and the type of the first stanza. */
-const TELLING_BYTES = 40;
-const PASSPHRASE_START = "age-encryption.org/v1\n-> scrypt ";
 
 const library = () => import("age-encryption");
-
-/** The form of a file that age has encrypted; undefined for other files. */
-export function ageFormOf(file: Uint8Array): "binary" | "text" | undefined {
-  if (startOf(file).startsWith("age-encryption.org/")) return "binary";
-  return decodeText(file.subarray(0, 256)).trimStart().startsWith("-----BEGIN AGE ENCRYPTED") ? "text" : undefined;
-}
-
-/** Whether a file in the binary form is encrypted under a passphrase. */
-export function hasAgePassphrase(file: Uint8Array): boolean {
-  return startOf(file).startsWith(PASSPHRASE_START);
-}
-
-function startOf(file: Uint8Array): string {
-  return String.fromCharCode(...file.subarray(0, TELLING_BYTES));
-}
 
 /**
  * Returns a recipient in its usual spelling. Its checksum reveals a mistyped one.

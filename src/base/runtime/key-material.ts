@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { constants, gunzipSync } from "node:zlib";
 
 import { toUtf8 } from "../statements/text.js";
-import { ageFormOf, hasAgePassphrase } from "./age.js";
+import { ageFormOf, hasAgePassphrase } from "./age-form.js";
 import { readLimited, syncFolder, writeAtomically } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 

@@ -15,7 +15,8 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { type ParsedTarEntry, createTarDecoder, createTarPacker } from "modern-tar";
 
 import * as v from "../../base/encoding/schema.js";
-import { type AgeKeySource, ageDecrypted, ageFormOf } from "../../base/runtime/age.js";
+import { ageFormOf } from "../../base/runtime/age-form.js";
+import { type AgeKeySource, ageDecrypted } from "../../base/runtime/age.js";
 import { PRIVATE_FILE, PRIVATE_FOLDER, PUBLIC_FILE, PUBLIC_FOLDER } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError, hasCode, systemCode } from "../../base/runtime/errors.js";
 import { isTransient } from "./roles.js";
