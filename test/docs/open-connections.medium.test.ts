@@ -48,7 +48,6 @@ describe("the open connections of a revoked device", () => {
       const master = ca.read("nginx.pid").toString().trim();
       const workers = `grep -ls "^PPid:.${master}$" /proc/[0-9]*/status | cut -d / -f 3 > workers`;
       script("systemctl", `if [ $1 = show ]; then echo ${master}; else ${workers}; kill -HUP ${master}; fi`);
-      script("nginx", "cat nginx.conf");
       script("sleep", UNTIL_RETIRED);
       ca.revoke("lamp");
       await Promise.all([new Promise((ended) => socket.on("close", ended)), reload("nginx")]);
@@ -56,9 +55,10 @@ describe("the open connections of a revoked device", () => {
       expect((await ca.ask(port, "tls", get(HOST))).text).to.include(" 200 ");
     });
 
-    it("swarmkeep-reload leaves the workers to an nginx that has a timeout of its own", async () => {
-      script("systemctl", 'echo "$*" >> calls');
-      script("nginx", "echo 'pid nginx.pid; worker_shutdown_timeout 1h;'");
+    it("swarmkeep-reload leaves the workers to an nginx that has a timeout of its own, and runs no nginx", async () => {
+      await programs.nginx(ca.folder, readFileSync(path("examples/nginx.conf"), "utf8"));
+      script("systemctl", 'if [ $1 = show ]; then cat nginx.pid; else echo "$*" >> calls; fi');
+      for (const name of ["nginx", "sleep"]) script(name, `echo ${name} >> calls`);
       expect(await reload("nginx")).to.equal("try-reload-or-restart nginx.service\n");
     });
   });
