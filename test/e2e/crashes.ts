@@ -62,6 +62,7 @@ export const NOT_IN_A_VALIDATOR = [
 
   "atomic-file.before-erase",
   "atomic-file.after-erase",
+  "backup.copied",
   "batch.before-rename",
   "batch.after-rename",
   "file-group.after-write",

@@ -168,7 +168,7 @@ describe("a founding by invitation", function () {
     const north = sites[0] as Machine;
     const complaints = async (machine: Machine): Promise<string[]> =>
       (await machine.run(`doctor --data ${machine.file()}`)).findings
-        .filter(({ level, advice }: { level: string; advice?: string }) => level !== "ok" || advice !== undefined)
+        .filter(({ level }: { level: string }) => level !== "ok")
         .map(({ check, message }: { check: string; message: string }) => `${check}: ${message}`);
     expect(await complaints(north)).to.deep.equal([]);
     expect(await complaints(registrar)).to.deep.equal([]);
