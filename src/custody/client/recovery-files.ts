@@ -26,13 +26,13 @@ import {
 } from "../../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { RECOVERY_STANZA, keepPrevious } from "../../base/runtime/key-material.js";
+import { ageFormOf } from "../../base/runtime/age-form.js";
 import {
   type AgeKey,
   type AgeKeySource,
   type AgeLock,
   ageDecrypt,
   ageEncrypt,
-  ageFormOf,
   checkedRecipient,
 } from "../../base/runtime/age.js";
 import { isBegunWithoutNote, separateMacFile } from "./early-files.js";
