@@ -129,7 +129,7 @@ const CAUSES: Causes = {
       await site.initialise();
       validator.start();
       node.start();
-      const words = ["chain", "replace", `site-${site.number}`, "--member", join(data, "member.json")];
+      const words = ["chain", "replace", `site-${site.number}`, "--member", join(data, "member.json"), "--yes"];
       for (const other of others) {
         await eventually("an approval", async () => {
           const { code, stderr } = await command([...words, "--data", other.data], {}, other.host).ended;
