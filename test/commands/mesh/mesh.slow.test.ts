@@ -224,7 +224,13 @@ describe("mesh deploy, certify and grant", () => {
     // With phases of 600 s, and finality after 90 blocks of 12 s, every dealer would be late and slashed.
     const { timestamp } = (await chain.rpc("eth_getBlockByNumber", "latest", false)) as { timestamp: string };
     for (let i = 1; i <= 100; i++) await chain.rpc("evm_mine", Number(timestamp) + 12 * i);
-    const slow = { ...(JSON.parse(good) as object), finalityBlocks: 90, phaseSeconds: 600, headLifetimeSeconds: 1_000 };
+    const slow = {
+      ...(JSON.parse(good) as object),
+      finalityBlocks: 90,
+      phaseSeconds: 600,
+      headLifetimeSeconds: 1_000,
+      unbondingSeconds: 3_600,
+    };
     await writeFile(path, JSON.stringify(slow));
     const words = ["--rpc", chain.url, "--chain-id", "31337", "--json", "--member", ...(await members(7))];
     // Times are compared only with a chain that produces blocks by itself.
@@ -256,7 +262,7 @@ describe("mesh deploy, certify and grant", () => {
 
   it("names the missing step before certifying, granting, admitting and naming a successor", async () => {
     expectSentence(await swarmkeepInProcess(["mesh", "certify", "--data", operator]), "usage", "no-mesh-file");
-    for (const command of ["grant", "admit", "succeed", "rekey", "resize", "object"]) {
+    for (const command of ["grant", "admit", "succeed", "rekey", "resize", "cancel-recovery"]) {
       const outcome = await swarmkeepInProcess(["mesh", command, "--data", folder]);
       expectSentence(outcome, "usage", "no-mesh-file");
       expect(outcome.stderr)
@@ -275,7 +281,7 @@ describe("mesh deploy, certify and grant", () => {
   it("refuses a malformed proposal", async () => {
     const path = join(folder, "grant.json");
     await writeFile(path, "{");
-    for (const command of ["grant", "admit", "succeed", "rekey", "resize", "object"]) {
+    for (const command of ["grant", "admit", "succeed", "rekey", "resize", "cancel-recovery"]) {
       const outcome = await swarmkeepInProcess(["mesh", command, "--statement", path, "--data", operator]);
       expectSentence(outcome, "usage", "bad-statement");
     }
