@@ -255,7 +255,9 @@ describe("swarmkeep doctor", () => {
     });
 
     it("advises no upgrade for a new mesh whose group keys are not certified yet", async () => {
-      expect(told(await doctor(join(top, "operator")), "upgrade")).to.match(/^ok: .* release \d+, the newest .*$/);
+      expect(told(await doctor(join(top, "operator")), "upgrade")).to.match(
+        /^ok: .* release \d+, the newest .*\nok: the mesh's lists outlast .*$/,
+      );
     });
 
     it("checks for upgrades only in the founder's folder", async () => {
