@@ -6,12 +6,11 @@ import { COSE_ALG } from "../../base/statements/cose.js";
 import { freshnessOfList } from "../../base/statements/mesh-times.js";
 import { quorumOf } from "../../base/statements/quorum.js";
 import { timeLeftText } from "../../base/statements/time.js";
-import { type DrlHead, decodeDrlProof } from "../../ca/core/drl.js";
-import { compareHeads } from "../../ca/core/head-mark.js";
+import type { DrlHead } from "../../ca/core/drl.js";
 import type { CommandContext } from "../../terminal/command.js";
 import { warn } from "../shared/warning.js";
 import { type CommandTrust, type TrustOptions, nowSeconds } from "../shared/trust.js";
-import { fetchProof } from "./fetch-proof.js";
+import { fetchProofs, newestProof } from "./fetch-proof.js";
 import { type GraceOption, graceOf } from "./grace-option.js";
 
 /** The longest waits for proofs. Validators that the user has named get more time, since the command fails without them. */
@@ -45,28 +44,20 @@ export async function freshProof(
   options: TrustOptions & GraceOption & OfflineOption,
 ): Promise<Inquiry> {
   if (options.offline === true) return { proof: given, answers: undefined, isConfirmed: false };
-  const own = given === undefined ? [] : [{ proof: given, head: decodeDrlProof(given).head }];
   const [endpoints, grace, isNamed] = [[...new Set(setting.endpoints)], graceOf(options), !!options.validator];
   const members = setting.trust.committee?.members.length;
   const needed = Math.min(endpoints.length, members === undefined ? Infinity : quorumOf(members).f + 1);
   const stop = new AbortController();
   const timer = setTimeout(() => stop.abort(), isNamed ? MILLISECONDS.named : MILLISECONDS.listed);
-  const fetched: typeof own = [];
-  const outcomes = await Promise.allSettled(
-    endpoints.map(async (endpoint) => {
-      const asked = { ...setting, endpoints: [endpoint], signal: stop.signal };
-      const proof = await fetchProof(asked, index, COSE_ALG.bls, grace);
-      if (fetched.push({ proof, head: decodeDrlProof(proof).head }) === needed) stop.abort();
-    }),
-  );
+  const asked = { ...setting, endpoints, signal: stop.signal };
+  const { proofs, problem } = await fetchProofs(asked, index, COSE_ALG.bls, grace, needed);
   clearTimeout(timer);
-  if (isNamed && fetched.length === 0) throw silence(outcomes, stop.signal);
-  const [newest] = [...own, ...fetched].toSorted((a, b) => compareHeads(b.head, a.head));
-  return { proof: newest?.proof, answers: fetched.length, isConfirmed: fetched.length >= Math.max(needed, 1) };
+  if (isNamed && proofs.length === 0) throw stop.signal.aborted ? silence() : problem;
+  const proof = newestProof(given === undefined ? proofs : [given, ...proofs]);
+  return { proof, answers: proofs.length, isConfirmed: proofs.length >= Math.max(needed, 1) };
 }
 
-function silence(outcomes: readonly PromiseSettledResult<void>[], late: AbortSignal): unknown {
-  if (!late.aborted) return outcomes.find((one) => one.status === "rejected")?.reason;
+function silence(): SwarmkeepError {
   return new SwarmkeepError(`no validator in --validator sent a proof within ${MILLISECONDS.named / 1_000} s`, {
     kind: "network",
     code: "timeout",
