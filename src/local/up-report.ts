@@ -5,6 +5,7 @@ import { fromHex0x } from "../base/encoding/hex.js";
 import { memberName, meshLabel } from "../base/encoding/x509/x509-names.js";
 import { PACKAGE_FOLDER } from "../base/runtime/package-folder.js";
 import { shellWord } from "../base/statements/shell.js";
+import { spareFingerprintOf } from "../commands/mesh/spare-key.js";
 import type { CommandContext } from "../terminal/command.js";
 import { LOCAL_CONTEXT } from "../terminal/contexts.js";
 import type { LocalAcme } from "./local-acme.js";
@@ -15,14 +16,15 @@ import { programWords } from "./program-words.js";
 
 const TUTORIAL = fileURLToPath(new URL("docs/begin/tutorial.md", PACKAGE_FOLDER));
 
-export function reportReady(
+export async function reportReady(
   context: CommandContext,
   { workspace, mesh, running }: LocalMesh,
   next: readonly string[],
   custody: FirstKey,
   acme: LocalAcme | undefined,
   contextName: string | undefined,
-): void {
+): Promise<void> {
+  const hasSpare = (await spareFingerprintOf(workspace.folder.file("operator"))) !== undefined;
   const rpc = mesh.rpc[0];
   const meshFile = workspace.folder.file("operator", "mesh.json");
   const explorer = running.explorer?.url;
@@ -60,7 +62,9 @@ export function reportReady(
       `chain        ${rpc}, chain id ${mesh.chainId}`,
       `mesh file    ${meshFile}`,
       `roots        ${publicFolder(workspace)}: root.pem, p256-root.pem (experimental) and their CRLs`,
-      "             only a spare key can replace a lost root key: see `swarmkeep mesh root spare --help`",
+      ...(hasSpare
+        ? []
+        : ["             only a spare key can replace a lost root key: see `swarmkeep mesh root spare --help`"]),
       `validators   ${validators.join(", ")}`,
       `EST          ${est.join(", ")}`,
       `EST, P-256   ${estP256.join(", ")} (experimental); the first has the name ${estP256Names[0]}`,

@@ -255,7 +255,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       local.running.closers.push(await announceReady(folder.path, explorerAddress(local.running)));
       if (script.report !== undefined) script.report(local, contextName);
       else if (local.elsewhere.length > 0) reportSpread(context, local);
-      else reportReady(context, local, next, custody, acme, contextName);
+      else await reportReady(context, local, next, custody, acme, contextName);
       void keepRenewing(local, progress, { scopes, hasAcme: acme !== undefined });
       void runRegistrar(local, progress);
     },

@@ -56,7 +56,13 @@ async function writeBackup(context: CommandContext, options: BackupOptions): Pro
   // Fails for a wrong folder before anything is asked.
   await roleOfFolder(folder);
   const lock = await chosenLock(folder, options, "the backup");
-  if (lock === undefined) throw recipientMissing("the backup", context.next(`backup --out ${shellWord(options.out)}`));
+  if (lock === undefined) {
+    const words = ["backup", options.role && `--role ${options.role}`, options.withShares && "--with-shares"];
+    throw recipientMissing(
+      "the backup",
+      context.next(`${words.filter(Boolean).join(" ")} --out ${shellWord(options.out)}`),
+    );
+  }
   const passphrase = isSealed(folder) ? await context.passphrase(folder) : undefined;
   expectOtherPassphrase(lock, passphrase);
   const backup = await backUp(folder, options.out, { lock, passphrase, withShares: options.withShares });

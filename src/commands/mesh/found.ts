@@ -25,7 +25,7 @@ import { costOfDay, gasPriceOf } from "../../committee/client/running-costs.js";
 import { OPERATOR_ROLE } from "../../operator/mesh/operator-folder.js";
 import { nameFirstSpare } from "../../operator/roots/root-operator.js";
 import { END_OVERLAP } from "./overlap-option.js";
-import { ensureSpare, spareFingerprintOf, spareLine } from "./spare-key.js";
+import { ensureSpare, spareBackupCommand, spareFingerprintOf, spareLine } from "./spare-key.js";
 
 const WAIT = { minimum: 1, maximum: 30 * 86_400 } as const;
 const CRL_URL = [
@@ -137,7 +137,7 @@ async function found(context: CommandContext, options: FoundOptions): Promise<vo
     spareFingerprint === undefined
       ? `spare key    only a spare key can replace a lost root key: ${context.next("mesh root spare")}`
       : spareLine(spareFingerprint);
-  const backup = `next         ${context.next("backup --out founder.backup")}`;
+  const backup = `next         ${await spareBackupCommand(context, context.dataFolder(OPERATOR_ROLE))}`;
   context.print(
     { ...value, ...certified.value, spareFingerprint },
     [...certified.lines, fingerprint, spare, backup].join("\n"),

@@ -79,7 +79,7 @@ import { hasUnnamedSpare, spareFolder, sparePassphrase } from "../../operator/ro
 import { signDocumentsAgain, untilRootServed } from "../../operator/roots/root-publishing.js";
 import { trustedRoots } from "../../ca/core/roots/root-history.js";
 import { readPassphrase } from "../../base/runtime/passphrase.js";
-import { makeSpare, requiredSpareLock, spareLine } from "./spare-key.js";
+import { makeSpare, requiredSpareLock, spareBackupCommand, spareLine } from "./spare-key.js";
 import { END_OVERLAP } from "./overlap-option.js";
 import { runningOverlap } from "../../ca/client/roots/ledger-overlap.js";
 import { type OverlapChoice, expectOverlapMayEnd } from "../../operator/mesh/former-root.js";
@@ -307,7 +307,7 @@ async function printSpare(context: CommandContext, founder: string, previous: st
       spareLine(rootFingerprint),
       `folder       ${folder}, encrypted`,
       ...(previous === undefined ? [] : [`previous     ${previous}; delete it once a backup has the new key`]),
-      `next         take it off this machine in a backup: ${context.next("backup --out founder.backup")}`,
+      `next         take it off this machine in a backup: ${await spareBackupCommand(context, founder)}`,
     ].join("\n"),
   );
 }

@@ -1,7 +1,7 @@
 /** A backup opens without the machine that it insures. */
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { mkdir, readFile, readdir, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, readFile, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 
@@ -9,12 +9,17 @@ import { generateX25519Identity, identityToRecipient } from "age-encryption";
 import { expect } from "chai";
 
 import { readIdentityFile } from "../../../src/base/runtime/age.js";
+import { openDataFolder } from "../../../src/base/runtime/data-folder.js";
 import { backUp } from "../../../src/commands/folders/backup.js";
 import { restore } from "../../../src/commands/folders/restore.js";
 import { type Person, askedLock, keySource } from "../../../src/commands/shared/age-keys.js";
 import { expectOtherPassphrase } from "../../../src/commands/shared/backup-lock.js";
+import type { FirstKey } from "../../../src/local/local-custody.js";
+import type { LocalMesh } from "../../../src/local/local-mesh.js";
+import { reportReady } from "../../../src/local/up-report.js";
 import { openOperatorFolder } from "../../../src/operator/mesh/operator-folder.js";
 import { sparePassphrase } from "../../../src/operator/roots/spare-folder.js";
+import type { CommandContext } from "../../../src/terminal/command.js";
 import { NO_BACKUP_KEYS } from "../../backup-key.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { PASSPHRASE, expectSentence } from "../../cli/command-line.js";
@@ -168,6 +173,53 @@ describe("a founder's backup", () => {
     expectSentence(await run(restoring()), "refused", "wrong-age-key");
     const checked = await succeeds(run(["restore", "--check", file], { SWARMKEEP_BACKUP_IDENTITY: identity }));
     expect(checked).to.contain("is good");
+  });
+
+  it("the suggested backup commands keep or name the role", async () => {
+    await rm(join(founder, "backup-recipient"));
+    const variables = { SWARMKEEP_PASSPHRASE: PASSPHRASE, SWARMKEEP_DATA: founder };
+    const { stderr } = await run(["backup", "--role", "founder", "--with-shares", "--out", file], variables);
+    expect(stderr).to.contain(`swarmkeep backup --role founder --with-shares --out ${file} --recipient age1...`);
+    const spare = run(["mesh", "root", "spare", "--recipient", recipient, "--fast-keystore"], variables);
+    expect(await succeeds(spare)).to.contain("swarmkeep backup --role founder --out founder.backup");
+  });
+
+  describe("within a mesh of up", () => {
+    let mesh = "";
+    beforeEach(async () => {
+      mesh = join(disk, "mesh");
+      await (await openDataFolder(mesh, "own-mesh")).close();
+      await rename(founder, join(mesh, "operator"));
+      founder = join(mesh, "operator");
+    });
+
+    it("the spare key and the backup of the whole mesh have one recipient", async () => {
+      const spare = (...words: string[]) => succeeds(onDisk("mesh", "root", "spare", "--fast-keystore", ...words));
+      const backup = (...words: string[]) => succeeds(run(["backup", "--data", mesh, "--out", file, ...words]));
+      const printed = await spare("--recipient", recipient);
+      expect(await backup()).to.contain(`encrypted to ${recipient}`);
+      expect(printed).to.contain(`swarmkeep backup --out own-mesh.backup --data ${mesh}\n`);
+      const next = await identityToRecipient(await generateX25519Identity());
+      await backup("--recipient", next);
+      await spare();
+      expect(await backup()).to.contain(`encrypted to ${next}`);
+    });
+
+    it("up mentions the spare key only while there is none", async () => {
+      let printed = "";
+      const context = { print: (_: unknown, text: string) => void (printed = text) } as unknown as CommandContext;
+      const local = {
+        workspace: { folder: { path: mesh, file: (...names: string[]) => join(mesh, ...names) } },
+        mesh: { rpc: [] },
+        running: { validators: [] },
+      } as unknown as LocalMesh;
+      const report = () => reportReady(context, local, [], { next: [] } as unknown as FirstKey, undefined, undefined);
+      await report();
+      expect(printed).to.contain("mesh file").and.not.contain("spare");
+      await rm(join(founder, "spare-root"), { recursive: true });
+      await report();
+      expect(printed).to.contain("mesh root spare");
+    });
   });
 
   it("a typed passphrase is refused if it is weak, or that of the folder", async () => {
