@@ -33,12 +33,14 @@ export async function missingFleets(ledger: MeshLedger, { account, folder }: Own
   return missing.filter((fleet) => hasLivingDevice(fleet, isRevoked));
 }
 
+type Batches = Pick<Fleet, "batches">;
+
 /** Returns the first and last index of each batch. */
-function rangesOf({ batches }: Fleet): [first: number, last: number][] {
+function rangesOf({ batches }: Batches): [first: number, last: number][] {
   return batches.map(({ base, count }) => [Number(base), Number(base + count) - 1]);
 }
 
-function hasLivingDevice(fleet: Fleet, isRevoked: IsRevoked): boolean {
+export function hasLivingDevice(fleet: Batches, isRevoked: IsRevoked): boolean {
   for (const [first, last] of rangesOf(fleet))
     for (let index = first; index <= last; index++) if (!isRevoked(index)) return true;
   return false;
@@ -50,7 +52,7 @@ function listed(texts: readonly string[], separator: string): string {
 }
 
 /** Returns a text such as `indexes 0 to 99, 256`. */
-export function indexesInWords(fleet: Fleet): string {
+export function indexesInWords(fleet: Batches): string {
   const ranges = rangesOf(fleet).map(([first, last]) => (first === last ? `${first}` : `${first} to ${last}`));
   return `${/^\d+$/.test(ranges.join()) ? "index" : "indexes"} ${listed(ranges, ", ")}`;
 }

@@ -28,6 +28,8 @@ export interface Founding {
 export async function expectNewFleet(ledger: MeshLedger, own: OwnFolder, founding: Founding): Promise<void> {
   const { projection } = await readMeshState(ledger);
   if (founding.first !== undefined && placeIn(projection, founding.first.facts) !== undefined) return;
+  // First, since `--new-fleet`, which the other refusal suggests, would also let a mistyped name pass.
+  await expectFreeSerials(ledger, projection, own.folder, founding);
   const missing = await missingFleets(ledger, own);
   if (missing[0] !== undefined) {
     throw refused(
@@ -37,7 +39,6 @@ export async function expectNewFleet(ledger: MeshLedger, own: OwnFolder, foundin
       { fleets: missing.map(({ fleetId }) => Number(fleetId)) },
     );
   }
-  await expectFreeSerials(ledger, projection, own.folder, founding);
 }
 
 /** A revoked device has given up its serial number. A held one keeps it. */

@@ -7,8 +7,11 @@ import { isGroup, scopeContains, scopesOverlap } from "../base/statements/scope.
 import type { ScopedFleet } from "../ca/core/issuance-rules.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { readMeshState } from "../committee/client/mesh-state.js";
+import type { Fleet } from "../ledger/projection.js";
 import type { BatchFacts } from "./batch-folder.js";
 import { placeIn } from "./batch-places.js";
+import { hasLivingDevice } from "./missing-fleets.js";
+import { type IsRevoked, readRevoked } from "./revocation.js";
 
 const SHOWN = 5;
 
@@ -30,6 +33,30 @@ export function overlapsOf(fleets: Iterable<ScopedFleet>, scopes: readonly strin
   );
 }
 
+/** Whether a fleet is the registrar's own and has only revoked devices. Another registrar may still add devices to its fleet. */
+export function isAbandoned(fleet: Fleet, account: string, isRevoked: IsRevoked): boolean {
+  return fleet.registrar === account && !hasLivingDevice(fleet, isRevoked);
+}
+
+/**
+ * Returns the overlaps of a registrar's new fleet. An abandoned fleet counts only if its group is narrower, since
+ * validators keep the new fleet's devices out of that group.
+ */
+export async function overlapsOfNewFleet(
+  ledger: MeshLedger,
+  account: string,
+  scopes: readonly string[],
+): Promise<Overlap[]> {
+  const { fleets } = (await readMeshState(ledger)).projection;
+  const overlaps = overlapsOf(fleets.values(), scopes);
+  if (overlaps.length === 0) return [];
+  const isRevoked = await readRevoked(ledger);
+  return overlaps.filter(
+    ({ scope, fleetId, theirs }) =>
+      !scopeContains(theirs, scope) || !isAbandoned(fleets.get(fleetId) as Fleet, account, isRevoked),
+  );
+}
+
 /**
  * Checks the scopes of a new fleet against the fleets of all registrars. A fleet that is registered after this check
  * takes the batch's indexes, so the contract refuses the batch.
@@ -38,12 +65,13 @@ export function overlapsOf(fleets: Iterable<ScopedFleet>, scopes: readonly strin
  */
 export async function expectSeparateFleet(
   ledger: MeshLedger,
+  account: string,
   scopes: readonly string[],
   first: BatchFacts | undefined,
 ): Promise<void> {
   const { projection } = await readMeshState(ledger);
   if (first !== undefined && placeIn(projection, first) !== undefined) return;
-  const overlaps = overlapsOf(projection.fleets.values(), scopes);
+  const overlaps = await overlapsOfNewFleet(ledger, account, scopes);
   if (overlaps.length === 0) return;
   const more = overlaps.length > SHOWN ? [`and ${overlaps.length - SHOWN} more`] : [];
   const found = [...overlaps.slice(0, SHOWN).map(describe), ...more].join("; ");

@@ -146,7 +146,7 @@ export async function serversOf(
   const { scope } = batch.facts;
   await expectNewFleet(ledger, { account: registrar.address, folder: registrar.folder.path }, { first: batch });
   if (!(await isBelowWholeGrant(ledger, registrar.address, scope)))
-    await expectSeparateFleet(ledger, [scope], batch.facts);
+    await expectSeparateFleet(ledger, registrar.address, [scope], batch.facts);
   const wanted = { ...TERMS, maximumLifetime: batch.facts.lifetimeSeconds, scopes: [scope] };
   // A mesh with periods of an hour that has moved to a budget has room for fewer serials.
   const policy = { ...wanted, quota: await largestQuota(ledger, wanted) };

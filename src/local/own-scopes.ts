@@ -3,7 +3,7 @@ import { nameSpaceOfScope } from "../ca/core/names/name-grants.js";
 import type { MeshLedger } from "../committee/client/ledger.js";
 import { groupBelow } from "../fleet/default-scope.js";
 import { grantedScopes, grantsAndFleets, noGrant } from "../fleet/grants.js";
-import { overlapsOf } from "../fleet/shared-scopes.js";
+import { overlapsOfNewFleet } from "../fleet/shared-scopes.js";
 
 /** Returns the first scope for devices that a registrar was granted. @throws SwarmkeepError `no-grant` */
 export async function firstGranted(ledger: MeshLedger, account: string): Promise<string> {
@@ -21,7 +21,7 @@ export const ownScope = (granted: string, name: string): string => groupBelow(gr
  */
 export async function isBelowWholeGrant(ledger: MeshLedger, account: string, scope: string): Promise<boolean> {
   const [{ fleets }, granted] = [await grantsAndFleets(ledger), await grantedScopes(ledger, account)];
-  const overlaps = overlapsOf(fleets.values(), [scope]);
+  const overlaps = await overlapsOfNewFleet(ledger, account, [scope]);
   const isWhole = (theirs: string): boolean => granted.includes(theirs) && scope.startsWith(`${theirs}/`);
   return (
     overlaps.length > 0 &&

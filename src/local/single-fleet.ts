@@ -45,7 +45,7 @@ export async function placeFor(
   if (!newFleet) await expectNewFleet(ledger, { account: address, folder: registrar.folder.path }, { first });
   const isAllowed = allowOverlap || (await isBelowWholeGrant(ledger, address, wanted));
   // Before the batch is written, since a repetition with another scope would keep this one.
-  if (!isAllowed) await expectSeparateFleet(ledger, [wanted], facts);
+  if (!isAllowed) await expectSeparateFleet(ledger, address, [wanted], facts);
   return { wanted, words: [...foundingWords(batch, isAllowed), ...(newFleet ? ["--new-fleet"] : [])] };
 }
 

@@ -94,7 +94,7 @@ export async function foundFleet(step: RegistrationStep, terms: FleetTerms): Pro
     return withSettings(step, known);
   }
   if (terms.newFleet !== true) await expectNewFleet(ledger, turn, { first: batch });
-  if (terms.allowOverlap !== true) await expectSeparateFleet(ledger, policy.scopes, batch.facts);
+  if (terms.allowOverlap !== true) await expectSeparateFleet(ledger, turn.account, policy.scopes, batch.facts);
   if (terms.compactOnly !== true) await expectX509BeforeRegistration(ledger, policy);
   const grantId = terms.grant === undefined ? undefined : BigInt(terms.grant);
   const registered = await turn.sending(connection, (sender) =>

@@ -7,8 +7,8 @@ import { foreignGroupOf } from "../../ca/core/foreign-groups.js";
 import type { MeshLedger } from "../../committee/client/ledger.js";
 import { grantsAndFleets } from "../../fleet/grants.js";
 import { openInventory } from "../../fleet/inventory/inventory.js";
-import { readRevoked } from "../../fleet/revocation.js";
-import { overlapsOf } from "../../fleet/shared-scopes.js";
+import { type IsRevoked, readRevoked } from "../../fleet/revocation.js";
+import { isAbandoned, overlapsOf } from "../../fleet/shared-scopes.js";
 import type { Fleet } from "../../ledger/projection.js";
 import { auditEntries } from "../../registrar/audit/read.js";
 import { type Finding, limit, warning } from "./finding.js";
@@ -16,12 +16,15 @@ import { type Finding, limit, warning } from "./finding.js";
 const SHOWN = 10;
 
 export async function checkFleetScopes(ledger: MeshLedger, account: string, path: string): Promise<Finding[]> {
-  const fleets = [...(await grantsAndFleets(ledger)).fleets.values()];
+  const isRevoked = await readRevoked(ledger);
+  const fleets = [...(await grantsAndFleets(ledger)).fleets.values()].filter(
+    (one) => !isAbandoned(one, account, isRevoked),
+  );
   const own = fleets.filter(({ registrar }) => registrar === account);
   const findings = equalScopes(own, fleets);
   for (const fleet of own) {
     const isWider = overlapsOf(fleets, fleet.policy.scopes).some(({ scope, theirs }) => theirs.length > scope.length);
-    if (isWider) findings.push(...(await foreignScopes(ledger, fleet, fleets, path)));
+    if (isWider) findings.push(...(await foreignScopes(fleet, fleets, path, isRevoked)));
   }
   return findings;
 }
@@ -39,10 +42,10 @@ function equalScopes(own: readonly Fleet[], fleets: readonly Fleet[]): Finding[]
 
 /** Finds given scopes in the batches, and held ones in the audit record that `fleet run` collects. */
 async function foreignScopes(
-  ledger: MeshLedger,
   fleet: Fleet,
   fleets: readonly Fleet[],
   path: string,
+  isRevoked: IsRevoked,
 ): Promise<Finding[]> {
   const fleetId = Number(fleet.fleetId);
   const inForeignGroup = (scope: string): string | undefined => {
@@ -67,7 +70,6 @@ async function foreignScopes(
     if (type === "issuance" && device !== null && scope !== null)
       holders.set(scope, (holders.get(scope) ?? new Set<number>()).add(device));
   }
-  const isRevoked = await readRevoked(ledger);
   const held = [...holders].flatMap(([scope, all]) => {
     const foreign = inForeignGroup(scope);
     if (foreign === undefined) return [];

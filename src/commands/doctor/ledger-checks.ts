@@ -13,12 +13,10 @@ import { CLOCK_SKEW_SECONDS } from "../../base/statements/cose.js";
 import { issuerStatus } from "../mesh/issuer.js";
 import { readEndings } from "../../operator/mesh/mesh-deadlines.js";
 import { JOINT_DEADLINES } from "../../shards/ledger/joint-deadlines.js";
-import { absentBatches } from "../../fleet/batch-places.js";
 import { checkKeys } from "../../fleet/channel-keys/service.js";
 import { mostUrgent } from "../../ca/core/ledger-deadlines.js";
 import { accountOf } from "../mesh/next.js";
 import { type MeshLedger, blockTime, withLedger } from "../../committee/client/ledger.js";
-import { readMeshState } from "../../committee/client/mesh-state.js";
 import { type MeshStatus, meshStatus, failureOfMesh } from "../../operator/mesh/mesh-status.js";
 import { balanceOf, fundsOf, gasPriceOf, memberGas, roughEther } from "../../committee/client/running-costs.js";
 import { NODES_REMEDY, describeNodes, isComplete } from "../../committee/core/margin.js";
@@ -242,7 +240,6 @@ async function checkMember(
     return (funds.daysLeft === 0 ? problem : warning)("balance", `the account ${account} ${funds.warning}`, remedy);
   });
   const keys = role === "registrar" ? await attempt("channel-keys", () => checkChannelKeys(mesh, account, path)) : [];
-  const batches = role === "registrar" ? await attempt("batches", () => checkBatches(ledger, account, path)) : [];
   const budgets = role === "registrar" ? await attempt("deadline", () => checkBudgets(ledger, account)) : [];
   const fleets =
     role === "registrar" ? await attempt("fleets", () => checkTightenedFleets(ledger, account, path, passphrase)) : [];
@@ -259,24 +256,11 @@ async function checkMember(
     ...scopes,
     ...lifetimes,
     ...(role === "registrar" ? await attempt("batches", () => checkMissingFleets(ledger, account, path)) : []),
-    ...batches,
     ...(role === "registrar" ? await attempt("shards", () => checkShards(ledger, account, path)) : []),
     ...budgets,
     ...keys,
     ...(role === "validator" ? standingOf(member) : []),
   ];
-}
-
-async function checkBatches(ledger: MeshLedger, account: string, path: string): Promise<Finding[]> {
-  const absent = await absentBatches((await readMeshState(ledger)).projection, account, join(path, "batches"));
-  return [...new Set(absent.map(({ fleetId }) => fleetId))].map((fleet) => {
-    const numbers = absent.filter(({ fleetId }) => fleetId === fleet).map(({ batch }) => batch);
-    return warning(
-      "batches",
-      `this folder lacks batches of fleet ${fleet}, so their channel keys are neither checked nor sent: ${numbers.join(", ")}`,
-      "If they have pre-shared keys, copy their folders into `batches` from a backup or from their previous registrar.",
-    );
-  });
 }
 
 async function checkChannelKeys(mesh: MeshFile, address: string, path: string): Promise<Finding[]> {

@@ -173,7 +173,10 @@ function tokenReader(path: string, { meshId, fleetId }: Owner) {
       throw keyFileExists(path, `no valid join token in line ${line}`);
     }
     if (!isOfMesh(cell) || token.fleetId !== fleetId)
-      throw keyFileExists(path, "a join token of another fleet (check the fleet name for a typo)");
+      throw keyFileExists(
+        path,
+        "a join token of another fleet (check the fleet name for a typo; a fleet that is founded again needs a new file)",
+      );
     return token;
   };
 }

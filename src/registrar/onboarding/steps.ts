@@ -94,7 +94,7 @@ function rehearseFounding(session: RegistrarSession, { request, rows }: OnboardP
         hasCode(error, "no-grant") ? request.scope : Promise.reject(error),
       ));
     if (scope === undefined || request.allowOverlap === true) return;
-    await expectSeparateFleet(ledger, [scope], first);
+    await expectSeparateFleet(ledger, session.account, [scope], first);
   });
 }
 

@@ -1,10 +1,11 @@
 /** The refusal to found a fleet twice, on a ledger in this process. */
-import { rename, writeFile } from "node:fs/promises";
+import { readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
 
 import { type OnboardRequest, hold, onboard, once, provision, register, revoke } from "../../../src/api/registrar.js";
+import { checkFleetScopes } from "../../../src/commands/doctor/fleet-scopes.js";
 import { checkMissingFleets } from "../../../src/commands/doctor/missing-fleets.js";
 import { serversOf } from "../../../src/local/local-acme.js";
 import type { LocalMesh } from "../../../src/local/local-mesh.js";
@@ -13,6 +14,9 @@ import { openBatch } from "../../../src/registrar/batches.js";
 import { ONBOARD } from "../../../src/registrar/http/onboard-route.js";
 import { PASSPHRASE } from "../../cli/command-line.js";
 import { swarmkeepInProcess } from "../../cli/in-process.js";
+import { word } from "../../contracts/mesh.js";
+import { giveGrant, revoke as revokeOnLedger } from "../../contracts/move-fixture.js";
+import { POLICY } from "../../contracts/shard-map-fixture.js";
 import { codeOf, errorOf } from "../../errors.js";
 import { withoutDiskSynchronisation } from "../../savings.js";
 import { openWorld } from "../replacement/world.js";
@@ -37,7 +41,7 @@ describe("a registrar's new fleet", () => {
 
   const beside = (name: string): string => join(session.folder, "..", name);
   const run = (line: string) => swarmkeepInProcess([...line.split(" "), `--data=${session.folder}`]);
-  const loseFleet = () => rename(join(session.folder, "batches", "meters"), beside("lost"));
+  const loseFleet = (name = "meters") => rename(join(session.folder, "batches", name), beside("lost"));
   const doctor = () => session.connected(({ ledger }) => checkMissingFleets(ledger, session.account, session.folder));
 
   /** Expects the refusal from each command, and that only `--new-fleet` overrides it. */
@@ -92,6 +96,59 @@ describe("a registrar's new fleet", () => {
     await run("revoke --device index:257 --yes");
     expect(await doctor()).to.deep.equal([]);
     expect(await onboard(session, requestOf("meters", "M-1"))).to.include({ fleet: 3 });
+  });
+
+  it("a lost fleet whose devices are revoked is added again under its name and group, and doctor is content", async () => {
+    await giveGrant(world.mesh, session.account, { scopes: ["grp:yard"] });
+    await writeFile(beside("list.csv"), "Serial number\nG-1\nG-2\n");
+    const grant = await world.mesh.fleets.grantCount();
+    const add = (name: string, out: string, more = "") =>
+      run(`fleet add ${name} --grant=${grant} --inventory=${beside("list.csv")} --out=${beside(out)}${more}`);
+    expect(await add("gates", "old.csv")).to.include({ code: 0 });
+    const old = await readFile(beside("old.csv"), "utf8");
+    await loseFleet("gates");
+    await run("revoke --device index:512 --yes");
+    expect((await add("gates", "new.csv", " --new-fleet")).stderr).to.contain("scope-overlap");
+    await run("revoke --device index:513 --yes");
+    // Validators still keep other fleets out of its group.
+    expect((await add("yard", "new.csv", " --scope=grp:yard")).stderr).to.contain("scope-overlap");
+    const { code, stderr } = await add("gates", "new.csv");
+    expect(code, stderr).to.equal(0);
+    const scopes = await session.connected(({ ledger }) => checkFleetScopes(ledger, session.account, session.folder));
+    expect([...scopes, ...(await doctor())]).to.deep.equal([]);
+    expect((await add("gates", "old.csv")).stderr).to.contain("founded again needs a new file");
+    expect(await readFile(beside("old.csv"), "utf8")).to.equal(old);
+  });
+
+  it("a wholly revoked fleet of another registrar keeps its group", async () => {
+    const [{ mesh }, scopes] = [world, ["grp:shared"]];
+    await giveGrant(mesh, mesh.stranger.address, { scopes });
+    await mesh.fleets
+      .connect(mesh.stranger)
+      .registerFleet(await mesh.fleets.grantCount(), scopes, { ...POLICY, scopes }, word(7), 512, 1);
+    await revokeOnLedger(mesh, [2], [1n]);
+    await giveGrant(mesh, session.account, { scopes });
+    const grant = Number(await mesh.fleets.grantCount());
+    const request = { ...requestOf("ours", "O-1"), scope: "grp:shared", grant, allowOverlap: false };
+    expect(await codeOf(onboard(session, request))).to.equal("scope-overlap");
+  });
+
+  it("doctor names a missing batch by its indexes, until its devices are revoked", async () => {
+    await onboard(session, requestOf("meters", "M-3"));
+    await loseFleet();
+    const [finding, ...others] = await doctor();
+    expect([finding?.message, others]).to.deep.equal([
+      "this folder lacks batches of fleet 2 (indexes 256 to 257), so any pre-shared keys in them are neither checked nor sent",
+      [],
+    ]);
+    await run("revoke --device index:256 index:257 --yes");
+    expect(await doctor()).to.deep.equal([]);
+  });
+
+  it("a mistyped name is reported as such while another fleet is missing", async () => {
+    await onboard(session, requestOf("first", "F-1"));
+    await loseFleet();
+    expect(await codeOf(onboard(session, requestOf("frist", "F-1")))).to.equal("serial-taken");
   });
 
   it("a fleet whose founding was killed after its transaction is not missing, and keeps its serial numbers", async () => {

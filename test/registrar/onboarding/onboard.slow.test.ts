@@ -595,6 +595,7 @@ describe("adding devices with join tokens", () => {
     });
 
     it("device new founds one fleet below a fleet that has the whole grant, and appends to it", async () => {
+      await onboard(session, { ...inGrant("city", 1, "grp:city"), allowOverlap: true });
       const order = { batch: "single.a", isNew: true, scope: undefined, fleetId: undefined, allowOverlap: false };
       const place = (changes: Partial<DeviceOrder> = {}) =>
         session.connected(({ ledger }) => placeFor(ledger, session.registrar, { ...order, ...changes }));
