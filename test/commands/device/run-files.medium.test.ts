@@ -39,10 +39,10 @@ describe("the files of device run", () => {
 
   it("an agent without validators keeps a list that is newer than the one which it could store", async () => {
     const { mesh } = machine.tls;
-    mesh.clock.milliseconds -= 20_000;
+    mesh.clock.now = () => Date.now() - 20_000;
     await run();
     const stored = await text("tls/crl.pem");
-    mesh.clock.milliseconds += 20_000;
+    mesh.clock.now = () => Date.now();
     mesh.headNumber++;
     mesh.revoked.add(3);
     await withFullDisk(machine.file("device"), run);
