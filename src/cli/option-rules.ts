@@ -39,8 +39,8 @@ export const OPTION_RULES: Readonly<Record<string, readonly OptionRule[]>> = {
   ],
   "mesh root replace": [
     beside("token key-label root-key", "spare"),
-    without("spare-passphrase-file identity-file", "spare"),
     beside("identity-file", "spare-passphrase-file"),
+    without("spare-passphrase-file identity-file", "spare"),
   ],
   "validator exit": [beside("former", "abandoned")],
   "validator withdraw": [beside("former", "abandoned")],
