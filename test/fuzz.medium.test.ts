@@ -45,6 +45,7 @@ const ATTACKED_ELSEWHERE: Readonly<Record<string, string>> = {
   decodeScalar: "test/base/crypto/decoders.slow.test.ts",
   decodeState: "test/committee/core/ceremony/engine.slow.test.ts",
   parseBeaconChain: "test/committee/core/beacon-chain.test.ts",
+  parseIdentities: "test/base/runtime/age.medium.test.ts",
   parseDealing: "test/base/crypto/decoders.slow.test.ts",
   parseMeshFile: "test/base/runtime/mesh-file.test.ts",
 };

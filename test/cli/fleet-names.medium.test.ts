@@ -41,7 +41,7 @@ const NEEDS: Readonly<Record<string, string>> = {
   "shards verify": "x --mesh @mesh.json",
 };
 /** Options whose description mentions a fleet, and whose number is something else. */
-const OTHER_NUMBERS = ["--class", "--grant", "--from-grant", "--quota"];
+const OTHER_NUMBERS = ["--class", "--grant", "--from-grant", "--identity-keys", "--quota"];
 
 function takesFleet({ long = "", flags, description }: Option): boolean {
   const value = /[<[](\w+)/.exec(flags)?.[1];
