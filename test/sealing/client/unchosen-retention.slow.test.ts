@@ -7,6 +7,8 @@ import { expect } from "chai";
 import { checkShards } from "../../../src/commands/doctor/shard-checks.js";
 import { eraseDue } from "../../../src/shards/client/registrar/erasure.js";
 import { keptRuns, runFolder, saveRun } from "../../../src/shards/client/registrar/shard-folder.js";
+import { generateShards } from "../../../src/shards/client/registrar/shard-runs.js";
+import { settingsOfRun } from "../../../src/shards/client/registrar/shard-settings.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { expectFailure } from "../../device/device-fixture.js";
 import { DAY, type SealingWorld, openSealingWorld, textOf } from "./sealing-world.js";
@@ -61,6 +63,16 @@ describe("sealed data without a chosen retention", () => {
     await world.shards.restoreKeys(content, { offline: true });
     expect(await onDevice(30 * YEAR)).to.equal("data");
     expect(world.warnings).to.deep.equal([]);
+  });
+
+  it("a choice of 90 days counts after an interrupted version without a choice", async () => {
+    const order = settingsOfRun(await world.generate());
+    const onProgress = (): never => {
+      throw new Error("interrupted");
+    };
+    const attempt = world.withGenerator((generator) => generateShards({ ...generator, onProgress }, order));
+    expect(await attempt.catch(String)).to.contain("interrupted");
+    expect(await world.generate({ retainSeconds: 90 * DAY })).to.include({ version: 2, isRetentionChosen: true });
   });
 
   it("a registrar keeps the keys of stored versions with 90 days, and doctor says so, until somebody chooses them", async () => {

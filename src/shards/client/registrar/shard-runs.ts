@@ -215,8 +215,9 @@ async function resumable(path: string, order: ShardSettings): Promise<Run | unde
   return (await reachableHolders(holders)).length === holders.length ? run : undefined;
 }
 
-function hasSettings(run: Run, { retainSeconds = run.retainSeconds, ...order }: ShardSettings): boolean {
-  return isDeepStrictEqual(run, { ...run, ...order }) && retainSeconds === run.retainSeconds;
+function hasSettings(run: Run, settings: ShardSettings): boolean {
+  const { retainSeconds = run.retainSeconds, ...order } = settings;
+  return isDeepStrictEqual(run, { ...run, ...order, ...choiceOf(settings) }) && retainSeconds === run.retainSeconds;
 }
 
 async function newRun({ ledger }: Generator, order: ShardSettings, version: number): Promise<Run> {
