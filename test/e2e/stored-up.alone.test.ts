@@ -189,10 +189,10 @@ function scenario(storedBy: Version): void {
     });
     const warnings = findings.filter(({ level }) => level === "warning");
     const steps = warnings.map(({ remedy = "" }) => /`swarmkeep ([a-z]+ [a-z-]+)/.exec(remedy)?.[1] ?? remedy);
-    const remaining = ["mesh migrate", "fleet erase-keys", ...(storedBy === "0.2.0" ? [] : ["keys init"])];
+    const remaining = ["mesh migrate", "fleet erase-keys", storedBy === "0.2.0" ? "fleet take" : "keys init"];
     expect(steps).to.include.members(VERSIONS.indexOf(storedBy) < 3 ? remaining : [...remaining, "mesh root"]);
-    // `up` has renewed its grant itself.
-    expect(warnings.filter(({ check }) => check === "deadline")).to.deep.equal([]);
+    // `up` has renewed its grant itself. The contracts of 0.2.0 let fleets change to the new one only after a move.
+    expect(warnings.filter(({ check }) => check === "deadline")).to.have.length(storedBy === "0.2.0" ? 1 : 0);
     const limits = findings.filter(({ permanent }) => permanent).map(({ message }) => message);
     expect(limits.join("\n")).to.match(/fleet 1 renews a certificate only for \d+ s after its expiry/);
   });
