@@ -18,8 +18,8 @@ export const ENGINES: readonly Engine[] = [
   {
     module: "github.com/ethereum/go-ethereum",
     command: "geth",
-    version: "v1.17.10",
-    sum: "h1:b3WO+xux3pItpm13kqT5Xddv01zOxBFZxQgk/Ate4/M=",
+    version: "v1.17.12",
+    sum: "h1:qLnMdxy6Dp8IghNo8l+oF4wuA5nIIXB6w7BWuuKKx0w=",
   },
   {
     module: "github.com/cometbft/cometbft",

@@ -13,7 +13,7 @@ export const GETH = "geth";
  * The geth version that the tests run. The Osaka fork needs only 1.16.7, but the method `testing_buildBlockV1` was
  * added later, hence `OLDEST_MINOR`.
  */
-const TESTED = "1.17.10";
+const TESTED = "1.17.12";
 const OLDEST_MINOR = 17;
 const FUNDS = 10n ** 27n;
 /** As on Ethereum, and geth's default target. */
