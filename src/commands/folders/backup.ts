@@ -146,7 +146,7 @@ async function expectOpens(root: string, copy: string, hidden: HiddenCopy, passp
   try {
     (await openSalt(join(root, basename(seal)), await buffer(hidden.read(seal)), passphrase)).sealer.wipe();
   } catch (error) {
-    // A damaged salt is no reason to lose the rest.
+    // Back up the other files even if the salt is damaged.
     if (!hasCode(error, "sealed-file-damaged")) throw error;
   }
 }
