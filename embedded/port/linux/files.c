@@ -50,7 +50,8 @@ bool file_read(int folder, const char *name, size_t limit, sk_bytes *content) {
   int file = strcmp(name, "-") == 0 ? dup(STDIN_FILENO) : openat(folder, name, O_RDONLY | O_CLOEXEC);
   if (file < 0) return false;
   struct stat info;
-  bool is_shorter = fstat(file, &info) == 0 && S_ISREG(info.st_mode) && info.st_size < (off_t)limit;
+  /* The files of /proc state a size of 0. */
+  bool is_shorter = fstat(file, &info) == 0 && S_ISREG(info.st_mode) && info.st_size > 0 && info.st_size < (off_t)limit;
   size_t room = is_shorter ? (size_t)info.st_size : limit;
   uint8_t *bytes = malloc(room + 1);
   ssize_t size = bytes ? read_fully(file, bytes, room + 1) : -1;
