@@ -35,11 +35,14 @@ date_text date_of(uint64_t seconds);
 
 /* ---- options.c: the command line ---- */
 
+#define NO_GROUP ((gid_t) - 1)
+
 typedef enum { COMMAND_HELP, COMMAND_VERSION, COMMAND_KEY, COMMAND_JOIN, COMMAND_RUN, COMMAND_STATUS } command;
 
 typedef struct {
   command command;
   const char *data, *out, *token_file, *key_file, *hook;
+  gid_t key_group;           /* that may read tls.key, or NO_GROUP */
   size_t public_key_size;    /* of --key-type, or 0 */
   uint32_t interval_seconds; /* or 0 */
   size_t list_limit;         /* in bytes */

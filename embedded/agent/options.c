@@ -1,4 +1,5 @@
 #include <ctype.h>
+#include <grp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +20,7 @@ typedef enum {
   KEY_FILE,
   KEY_TYPE,
   OUT,
+  KEY_GROUP,
   HOOK,
   ONCE,
   INTERVAL,
@@ -39,6 +41,7 @@ static const struct {
     {"--key", "FILE", KEY | JOIN, "key, join: an unencrypted private key in PEM, instead of a new one"},
     {"--key-type", "TYPE", KEY | JOIN, "key, join: ed25519, or by default p256"},
     {"--out", "FOLDER", RUN, "run: where to write tls.key, tls.crt, ca.crt and crl.pem"},
+    {"--key-group", "GROUP", RUN, "run: the name or number of a group that may read tls.key, such as a server's"},
     {"--hook", "COMMAND", RUN, "run: a shell command for the start and each change of these files"},
     {"--once", "", RUN, "run: renew if that is due, write the files, and exit"},
     {"--interval", "TIME", RUN, "run: the time between checks, such as 30s, 10m or 4h"},
@@ -102,6 +105,17 @@ static int parse_key_type(const char *text, size_t *size) {
   return *size ? 0 : report("usage", "--key-type needs p256 or ed25519, not \"%s\"", text);
 }
 
+/* A name comes before a number, as with chgrp. */
+static int parse_group(const char *text, gid_t *id) {
+  const struct group *named = getgrnam(text);
+  char *end = NULL;
+  unsigned long number = strtoul(text, &end, 10);
+  if (!named && (!isdigit((unsigned char)*text) || *end || number >= NO_GROUP))
+    return report("usage", "--key-group needs a group of this machine, or its number, not \"%s\"", text);
+  *id = named ? named->gr_gid : (gid_t)number;
+  return 0;
+}
+
 /* Collects the value of each flag, given as `--flag VALUE` or `--flag=VALUE`. A switch gets its name as its value. */
 static int collect(command name, int count, char **words, const char *values[FLAG_COUNT]) {
   for (int at = 0; at < count; at++) {
@@ -148,6 +162,7 @@ int options_parse(options *given, int count, char **words) {
       .token_file = values[TOKEN_FILE],
       .key_file = values[KEY_FILE],
       .hook = values[HOOK],
+      .key_group = NO_GROUP,
       .is_once = values[ONCE] != NULL,
       .has_no_crl = values[NO_CRL] != NULL,
       .is_verbose = values[VERBOSE] != NULL,
@@ -158,6 +173,7 @@ int options_parse(options *given, int count, char **words) {
   if (values[ONCE] && values[INTERVAL]) return report("usage", "give --once or --interval, not both");
   failure = parse_list_limit(values[MAX_LIST] ? values[MAX_LIST] : DEFAULT_LIST_LIMIT, &given->list_limit);
   if (!failure && values[KEY_TYPE]) failure = parse_key_type(values[KEY_TYPE], &given->public_key_size);
+  if (!failure && values[KEY_GROUP]) failure = parse_group(values[KEY_GROUP], &given->key_group);
   if (!failure && values[INTERVAL]) failure = parse_interval(values[INTERVAL], &given->interval_seconds);
   if (!failure && values[PROXY]) failure = parse_address(values[PROXY], &given->proxy);
   return failure;

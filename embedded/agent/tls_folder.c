@@ -55,14 +55,29 @@ static int keep_foreign_key(int folder, const char *path) {
   return report("tls-key-kept", "%s has tls.key.old-%d, so no further key can be moved aside", path, MOST_KEPT_KEYS);
 }
 
+/* Gives the group a key that was written without --key-group, or reports why the group could not get a new one. */
+static int share_key(int folder, const char *path, gid_t group) {
+  int key = openat(folder, NAMES[KEY], O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+  struct stat info;
+  bool is_shared = key >= 0 && fstat(key, &info) == 0 &&
+                   ((info.st_gid == group && info.st_mode & S_IRGRP) ||
+                    (fchown(key, (uid_t)-1, group) == 0 && fchmod(key, (info.st_mode & S_IRWXU) | S_IRGRP) == 0));
+  int failure = is_shared ? 0 : report_file(path, NAMES[KEY], "given to the group of --key-group");
+  if (key >= 0) close(key);
+  return failure;
+}
+
 /* Stages all files before it replaces any, so that a full disk cannot leave a key beside another's certificate. */
-static int replace(int folder, const char *path, const file_content contents[FILE_COUNT], tls_files *changed) {
+static int replace(int folder, const options *given, const file_content contents[FILE_COUNT], tls_files *changed) {
+  const char *path = given->out;
   file_access access[FILE_COUNT];
   tls_files staged = 0;
   int failure = 0;
   for (int file = 0; file < FILE_COUNT && !failure; file++) {
     if (contents[file].count == 0 || file_has(folder, NAMES[file], contents[file])) continue;
     access[file] = access_of(folder, path, file);
+    if (file == KEY && given->key_group != NO_GROUP)
+      access[KEY] = (file_access){(access[KEY].mode & S_IRWXU) | S_IRGRP, access[KEY].user, given->key_group};
     if (file_stage(folder, NAMES[file], contents[file], access[file])) staged |= 1U << file;
     else failure = report_file(path, NAMES[file], "written");
   }
@@ -77,7 +92,7 @@ static int replace(int folder, const char *path, const file_content contents[FIL
     *changed |= 1U << file;
     warn_of_lost_owner(folder, path, file, access[file]);
   }
-  return failure;
+  return failure || given->key_group == NO_GROUP ? failure : share_key(folder, path, given->key_group);
 }
 
 /* Another user could have made the folder in a place like /tmp, to be given the key as the owner of tls.key. */
@@ -114,7 +129,7 @@ int tls_folder_write(const data_folder *it, tls_files *changed) {
       [LIST] = {"X509 CRL", &it->list, writes_list ? 1 : 0},
       [CHAIN] = {"CERTIFICATE", identity.chain, identity.chain_count},
   };
-  failure = replace(folder, path, contents, changed);
+  failure = replace(folder, it->given, contents, changed);
   sodium_memzero(buffer, sizeof buffer);
   close(folder);
   return failure;
