@@ -351,7 +351,7 @@ answer. Restarts, re-keys and failed requests are not included.`,
     title: "The library on a Cortex-M4",
     operations: /^chip/,
     text: `Emulated by QEMU, and never run on a real chip. GCC 12.2 compiles with \`-Os\` the parts of the
-[sample](../devices/microcontrollers.md): a listed key, X.509 and neighbours. PSA is that of mbed TLS 3.6.6, in software.
+[sample](../devices/microcontrollers.md): a listed key, X.509 and neighbours. PSA is that of mbed TLS 3.6.7, in software.
 
 Flash is an image with every public function of these parts and of the port, and what they need of blst,
 libsodium and the C library. RAM is the deepest stack of any call, found by painting and with PSA's frames, together with

@@ -1,5 +1,6 @@
 # The files of each cryptographic library that are compiled for Linux.
 include(${CMAKE_CURRENT_LIST_DIR}/pins.cmake)
+include(${CMAKE_CURRENT_LIST_DIR}/mbedtls-pin.cmake)
 
 # Adds a library of some files of a dependency. Its headers count as system headers, so that our warnings spare them.
 function(dependency_library target folder)
@@ -24,6 +25,7 @@ dependency_library(sodium ${sodium}/src/libsodium
           crypto_hash/sha256/cp/hash_sha256_cp.c crypto_hash/sha512/cp/hash_sha512_cp.c
           crypto_auth/hmacsha256/auth_hmacsha256.c crypto_kdf/hkdf/kdf_hkdf_sha256.c
           crypto_core/keccak1600/keccak1600.c crypto_core/keccak1600/ref/keccak1600_ref.c
+          crypto_core/keccak1600/armsha3/keccak1600_armsha3.c
           crypto_xof/shake256/xof_shake256.c crypto_xof/shake256/ref/shake256_ref.c
           crypto_verify/verify.c sodium/codecs.c sodium/core.c sodium/utils.c
   HEADERS include/sodium)

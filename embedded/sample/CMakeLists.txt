@@ -9,7 +9,7 @@ set(CMAKE_C_STANDARD 99)
 add_compile_options(-Wall -Wextra -Wshadow -Wconversion -Werror)
 
 # mbed TLS stands for the SDK's PSA and TLS.
-include(../cmake/pins.cmake)
+include(../cmake/mbedtls-pin.cmake)
 set(sources aes asn1parse asn1write bignum bignum_core block_cipher constant_time ecdh ecdsa ecp ecp_curves gcm
             hmac_drbg md oid pk pk_ecc pk_wrap pkparse platform_util psa_crypto psa_crypto_aead psa_crypto_cipher
             psa_crypto_client psa_crypto_driver_wrappers_no_static psa_crypto_ecp psa_crypto_hash psa_crypto_mac
