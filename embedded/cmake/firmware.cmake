@@ -32,15 +32,15 @@ function(swarmkeep_firmware target)
 
   include(${root}/cmake/pins.cmake)
   set(theirs crypto_core/ed25519/ref10/ed25519_ref10.c crypto_sign/ed25519/ref10/keypair.c
-             crypto_sign/ed25519/ref10/open.c crypto_sign/ed25519/ref10/sign.c crypto_hash/sha512/cp/hash_sha512_cp.c
+             crypto_sign/ed25519/ref10/open.c crypto_sign/ed25519/ref10/sign.c
              crypto_xof/shake256/xof_shake256.c crypto_xof/shake256/ref/shake256_ref.c
              crypto_verify/verify.c sodium/utils.c)
   list(TRANSFORM theirs PREPEND ${sodium}/src/libsodium/)
-  list(APPEND theirs ${blst}/src/server.c ${root}/port/compact_keccak.c)
+  list(APPEND theirs ${root}/port/portable_blst.c ${root}/port/compact_keccak.c ${root}/port/compact_sha512.c)
   set_source_files_properties(${theirs} PROPERTIES
-    INCLUDE_DIRECTORIES ${sodium}/src/libsodium
-    COMPILE_OPTIONS "-w;-fno-strict-aliasing"
-    COMPILE_DEFINITIONS "__BLST_NO_ASM__;__BLST_NO_CPUID__;CONFIGURED=1;HAVE_WEAK_SYMBOLS;HAVE_INLINE_ASM")
+    INCLUDE_DIRECTORIES "${sodium}/src/libsodium;${blst}/src"
+    COMPILE_OPTIONS "-w;-fno-strict-aliasing;-idirafter${root}/port/no_posix"
+    COMPILE_DEFINITIONS "CONFIGURED=1;HAVE_WEAK_SYMBOLS;HAVE_INLINE_ASM")
 
   target_sources(${target} PRIVATE ${own} ${theirs})
   target_compile_options(${target} PRIVATE -ffunction-sections -fdata-sections)

@@ -2,6 +2,7 @@
  * Compiles libsodium's Keccak with its rounds in a loop, for firmware. libsodium unrolls all 24, which takes 37 kB on a
  * Cortex-M4. The linker drops that function. firmware.cmake compiles this file as one of libsodium's.
  */
+#undef __ARM_FEATURE_SHA3 /* would choose another file of libsodium */
 #define crypto_core_keccak1600_permute_24 unrolled_keccak1600_permute_24
 #include "crypto_core/keccak1600/keccak1600.c" /* NOLINT(bugprone-suspicious-include) */
 #undef crypto_core_keccak1600_permute_24
