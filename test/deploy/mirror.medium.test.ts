@@ -8,6 +8,7 @@ import { join } from "node:path";
 
 import { expect } from "chai";
 
+import { messageOf } from "../../src/base/net/caching.js";
 import { freePorts } from "../../src/base/net/free-ports.js";
 import { inParallel } from "../../src/base/runtime/in-parallel.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
@@ -29,11 +30,9 @@ const SECONDS_LEFT = new Map([
 
 /** Answers with a validator's headers, but has the cache ask again after 1 s instead of 10. */
 function sendWhole(response: ServerResponse, left: number): void {
-  const file = { content: new Uint8Array(), etag: '"1"', modified: 0, until: seconds(systemClock) + left };
-  const { headers = {} } = fileAnswer(file, "", { ifNoneMatch: undefined, ifModifiedSince: undefined });
-  response
-    .writeHead(200, { "cache-control": headers["cache-control"]?.replace("max-age=10", "max-age=1") })
-    .end("list");
+  const file = { content: new Uint8Array(), etag: '"1"', until: seconds(systemClock) + left };
+  const answer = { ...fileAnswer(file, ""), type: "text/plain", maximumAge: 1 };
+  response.writeHead(200, messageOf(answer, response.req, "plain").headers).end("list");
 }
 
 describe("the example mirror", function () {

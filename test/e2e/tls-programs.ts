@@ -135,6 +135,37 @@ export class Programs {
     return `http://127.0.0.1:${port}`;
   }
 
+  /**
+   * Starts Squid as a caching forward proxy to 127.0.0.1, with the rules for freshness of Debian's configuration.
+   * @returns its address, and a function that reads its log of requests
+   */
+  async squid(): Promise<{ readonly address: string; log(): string }> {
+    const [[port = 0], folder] = [await freePorts(1), this.#folder()];
+    const config = String.raw`
+      http_port 127.0.0.1:${port}
+      acl loopback dst -n 127.0.0.1
+      http_access allow loopback
+      http_access deny all
+      refresh_pattern -i (/cgi-bin/|\?) 0 0% 0
+      refresh_pattern . 0 20% 4320
+      visible_hostname proxy.test
+      pinger_enable off
+      dns_nameservers 127.0.0.1
+      udp_incoming_address 127.0.0.1
+      pid_filename none
+      netdb_filename none
+      cache_log /dev/null
+      access_log stdio:${folder}/access.log
+      shutdown_lifetime 0 seconds
+    `;
+    writeFileSync(join(folder, "squid.conf"), config);
+    if (UNPRIVILEGED) chownSync(folder, UNPRIVILEGED.uid, UNPRIVILEGED.gid);
+    // The name keeps its shared memory apart from that of other instances.
+    const words = ["-N", "-d", "1", "-n", `test${port}`, "-f", join(folder, "squid.conf")];
+    await this.#start("squid", words, folder, UNPRIVILEGED).until(/Accepting HTTP Socket connections/);
+    return { address: `127.0.0.1:${port}`, log: () => readFileSync(join(folder, "access.log"), "utf8") };
+  }
+
   /** Starts nginx with a configuration for the port 8443, whose paths are relative to `files`. @returns its port */
   async nginx(files: string, example: string): Promise<number> {
     const [port = 0] = await freePorts(1);

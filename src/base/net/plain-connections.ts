@@ -11,15 +11,8 @@ import type { FastifyReply } from "fastify";
 import { type SwarmkeepError, refused } from "../statements/errors.js";
 import { CHANNEL_BINDING_LENGTH } from "./channel-binding.js";
 
-/** Headers that small devices pay for and do not read. `cache-control` stays, for caches on their path. */
-const UNREAD_HEADERS = [
-  "etag",
-  "expires",
-  "last-modified",
-  "x-ratelimit-limit",
-  "x-ratelimit-remaining",
-  "x-ratelimit-reset",
-];
+/** Headers that small devices pay for, and that neither they nor caches on their path read. */
+const UNREAD_HEADERS = ["x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset"];
 
 const plainSockets = new WeakSet<Socket>();
 
@@ -58,7 +51,6 @@ export const unknownBinding = (): Uint8Array => randomBytes(CHANNEL_BINDING_LENG
 
 /** Shortens the header of an answer on a plain connection. An error keeps its id, which the operator's log has too. */
 export function shortenHeader(reply: FastifyReply): void {
-  reply.raw.sendDate = false;
   for (const name of UNREAD_HEADERS) reply.removeHeader(name);
   if (reply.statusCode < 400) reply.removeHeader("x-request-id");
 }

@@ -4,21 +4,23 @@
  * the other servers.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
 
 import { type HttpListener, plainServer } from "./http-listener.js";
 import type { Logger } from "../runtime/log.js";
 import { SwarmkeepError } from "../statements/errors.js";
 import { addressKey } from "./addresses.js";
+import { type Message, messageOf } from "./caching.js";
 import { formatEndpoint } from "./endpoint.js";
 import { retryAfterOf, statusOf } from "./error-body.js";
 import type { Answer, Exchange } from "./server.js";
 import { costOfStored, requestRate } from "./request-rate.js";
-import { tooManyRequests } from "./server-errors.js";
+import { type ErrorFormat, answerBadRequest, tooManyRequests } from "./server-errors.js";
 import { DEFAULT_SERVER_LIMITS, type ServerLimits } from "./server-limits.js";
 import { WaitOverflow } from "./wait-overflow.js";
 
 /** The part of a request that handlers of files need. */
-export type FileRequest = Pick<Exchange, "conditions" | "parameters" | "query" | "hold">;
+export type FileRequest = Pick<Exchange, "parameters" | "query" | "hold">;
 
 export interface FileRoute {
   /** May end with one parameter, such as `/crl/list-:name`. A path without one takes precedence. */
@@ -39,6 +41,9 @@ export interface PlainServerOptions {
 
 /** The highest rate-limit cost of one file, in requests. By default an address may fetch five such files per second. */
 const HIGHEST_COST = 12;
+/** The start of a target in absolute form, which a server has to accept (RFC 9112, section 3.2.2). */
+const ORIGIN = /^https?:\/\/[^/?]*/i;
+const TEXT_ERRORS: ErrorFormat = { type: "text/plain", encode: ({ message }) => Buffer.from(`${message}\n`) };
 
 /** @throws SwarmkeepError `port-in-use`, `port-forbidden`, `address-unknown` */
 export async function startPlainServer(options: PlainServerOptions): Promise<HttpListener> {
@@ -56,13 +61,12 @@ export async function startPlainServer(options: PlainServerOptions): Promise<Htt
       const { message } = tooManyRequests(wait, undefined, "requestsPerAddress");
       return plain(response, 429, `${message}\n`, { "retry-after": String(wait) });
     }
-    const [asked = "", search] = (request.url ?? "").split("?", 2);
+    const [asked = "", search] = (request.url ?? "").replace(ORIGIN, "").split("?", 2);
     const query = new Map(new URLSearchParams(search));
     const { route, parameters = {} } = findRoute(routes, asked);
     if (route === undefined)
       return plain(response, 404, `There are ${routes.map(({ path }) => path).join(", ")}.\n`, {});
     try {
-      const { "if-none-match": ifNoneMatch, "if-modified-since": ifModifiedSince } = request.headers;
       const hold: FileRequest["hold"] = async (wait) => {
         const limit = await server.connections.hold(request.socket, () => {
           const gone = new AbortController();
@@ -71,16 +75,10 @@ export async function startPlainServer(options: PlainServerOptions): Promise<Htt
         });
         if (limit !== undefined) response.setHeaders(new Headers(overflow.putOff(limit)));
       };
-      const {
-        status = 200,
-        body,
-        type,
-        headers,
-      } = await route.handle({ conditions: { ifNoneMatch, ifModifiedSince }, parameters, query, hold });
-      buckets.giveBack(address, 1 - Math.min(HIGHEST_COST, costOfStored(status === 304 ? 0 : body.length)));
-      const length = status === 304 ? {} : { "content-type": type, "content-length": body.length };
-      response.writeHead(status, { ...length, ...headers });
-      response.end(method === "HEAD" || status === 304 ? undefined : body);
+      const file = await route.handle({ parameters, query, hold });
+      const message = messageOf({ ...file, type: file.type ?? "application/cbor" }, request, "plain");
+      buckets.giveBack(address, 1 - Math.min(HIGHEST_COST, costOfStored(message.body?.length ?? 0)));
+      send(response, message);
     } catch (error) {
       const known = error instanceof SwarmkeepError;
       if (!known) log.error({ error, path: route.path }, "request failed");
@@ -96,6 +94,7 @@ export async function startPlainServer(options: PlainServerOptions): Promise<Htt
   }
 
   const server = plainServer(limits, (request, response) => void answer(request, response));
+  server.server.on("clientError", (error, socket) => answerBadRequest(error, socket as Socket, TEXT_ERRORS));
   const listener = await server.listen(host, port);
   log.info({ endpoint: formatEndpoint(listener) }, "plain HTTP started");
   return listener;
@@ -116,5 +115,11 @@ function findRoute(
 }
 
 function plain(response: ServerResponse, status: number, text: string, headers: Record<string, string>): void {
-  response.writeHead(status, { "content-type": "text/plain", ...headers }).end(text);
+  const answer = { status, headers, body: Buffer.from(text), type: TEXT_ERRORS.type };
+  send(response, messageOf(answer, response.req, "plain"));
+}
+
+/** Node leaves out the body of an answer to HEAD. */
+function send(response: ServerResponse, { status, headers, body }: Message): void {
+  response.writeHead(status, { ...headers, ...(body && { "content-length": body.length }) }).end(body);
 }

@@ -126,7 +126,14 @@ export function answerBadRequest(error: Error & { code?: string }, socket: Socke
 /** Answers on a connection that no HTTP server handles any longer, and ends it. */
 export function endWithError(socket: Writable, answer: SwarmkeepError, { type, encode } = CBOR_ERRORS): void {
   const body = encode(answer);
-  const head = `HTTP/1.1 ${statusOf(answer)} ${answer.code}\r\ncontent-type: ${type}\r\ncontent-length: ${body.length}\r\nconnection: close\r\n\r\n`;
+  const head = [
+    `HTTP/1.1 ${statusOf(answer)} ${answer.code}`,
+    `date: ${new Date().toUTCString()}`,
+    "cache-control: no-store",
+    `content-type: ${type}`,
+    `content-length: ${body.length}`,
+    "connection: close\r\n\r\n",
+  ].join("\r\n");
   socket.end(Buffer.concat([Buffer.from(head), body]));
 }
 

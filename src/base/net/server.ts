@@ -21,6 +21,7 @@ import { failpoint } from "../runtime/failpoint.js";
 import type { Logger } from "../runtime/log.js";
 import type { Metrics } from "../runtime/metrics.js";
 import type { SwarmkeepError } from "../statements/errors.js";
+import { type Cacheable, type Message, messageOf } from "./caching.js";
 import { channelBinding } from "./channel-binding.js";
 import { formatEndpoint } from "./endpoint.js";
 import { HttpError, retryAfterOf, statusOf } from "./error-body.js";
@@ -102,8 +103,6 @@ export interface Exchange {
   readonly countFor?: (device: string) => void;
   /** The operator's multiplier for the stricter per-address rate limits of expensive routes. */
   readonly costlyFactor?: number;
-  /** Conditions of a conditional request. */
-  readonly conditions: { readonly ifNoneMatch: string | undefined; readonly ifModifiedSince: string | undefined };
   readonly peer: Peer;
   /** Aborted when the client disconnects before the answer. */
   readonly signal: AbortSignal;
@@ -116,7 +115,7 @@ export interface Exchange {
   readonly log: Logger;
 }
 
-export interface Answer {
+export interface Answer extends Cacheable {
   /** 200 if not given. */
   readonly status?: number;
   /** CBOR, unless `type` is given. */
@@ -124,11 +123,7 @@ export interface Answer {
   /** Media type; `application/cbor` if not given. */
   readonly type?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Seconds for which caches may keep the answer; not cached if not given. */
-  readonly maximumAge?: number;
-  /**
-   * Whether the response gets the low rate-limit cost of stored data. Defaults to true with a `maximumAge` or an ETag.
-   */
+  /** Whether the response gets the low rate-limit cost of stored data. Defaults to true with a `maximumAge`. */
   readonly isCheap?: boolean;
 }
 
@@ -305,10 +300,8 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     const own = options.routes.find(
       (one) => one.answerError !== undefined && segment(one.path) === segment(request.url),
     );
-    const answer = own?.answerError?.(error, request.ip);
-    if (answer !== undefined)
-      return send(reply.headers(answer.headers ?? {}).code(answer.status ?? status), answer.body, answer.type);
-    return send(reply.code(status), encode(error), type);
+    const answer = own?.answerError?.(error, request.ip) ?? { body: encode(error), type };
+    return send(reply, messageFor(request, { ...answer, status: answer.status ?? status }));
   }
   app.setErrorHandler(answerError);
   app.addHook("onResponse", (request, reply, done) => {
@@ -364,10 +357,10 @@ function addRoute(
   { peerOf, charges, overflow, limits, log, plainRoutes }: Serving,
 ): void {
   app.route({
-    method: route.method,
+    // RFC 9110, section 9.1, requires HEAD wherever there is GET. Fastify's own HEAD would give a 304 the length 0.
+    method: route.method === "GET" ? ["GET", "HEAD"] : route.method,
     url: route.path,
-    // RFC 9110, section 9.1, requires HEAD wherever there is GET.
-    exposeHeadRoute: route.method === "GET",
+    exposeHeadRoute: false,
     ...(route.bodyBytes === undefined ? {} : { bodyLimit: route.bodyBytes }),
     preParsing: async (request) => {
       if (isPlain(request.raw.socket)) {
@@ -390,10 +383,6 @@ function addRoute(
         accept: request.headers.accept,
         countFor: (device) => charges.moveTo(request, device),
         costlyFactor: limits.costlyFactor,
-        conditions: {
-          ifNoneMatch: request.headers["if-none-match"],
-          ifModifiedSince: request.headers["if-modified-since"],
-        },
         body: request.body instanceof Uint8Array ? request.body : new Uint8Array(),
         isHead: request.method === "HEAD",
         parameters: request.params as Record<string, string>,
@@ -410,10 +399,9 @@ function addRoute(
         },
         log: log.child({ request: request.id }),
       });
-      const isStored = answer.maximumAge !== undefined || answer.headers?.["etag"] !== undefined;
-      if (answer.isCheap ?? isStored) charges.discount(request, answer.body.length);
-      if (answer.maximumAge !== undefined) reply.header("cache-control", `max-age=${answer.maximumAge}`);
-      return send(reply.headers(answer.headers ?? {}).code(answer.status ?? 200), answer.body, answer.type);
+      const message = messageFor(request, answer);
+      if (answer.isCheap ?? answer.maximumAge !== undefined) charges.discount(request, message.body?.length ?? 0);
+      return send(reply, message);
     },
   });
 }
@@ -454,9 +442,13 @@ function expectMediaType({ method, consumes = CBOR }: Route, header: string | un
   });
 }
 
-function send(reply: FastifyReply, body: Uint8Array, type = CBOR): FastifyReply {
+function messageFor({ raw }: FastifyRequest, answer: Answer): Message {
+  return messageOf({ ...answer, type: answer.type ?? CBOR }, raw, isPlain(raw.socket) ? "main-plain" : "tls");
+}
+
+function send(reply: FastifyReply, { status, headers, body }: Message): FastifyReply {
   failpoint("server.before-send");
-  reply.header("x-request-id", reply.request.id);
+  reply.code(status).headers(headers).header("x-request-id", reply.request.id);
   if (isPlain(reply.request.raw.socket)) shortenHeader(reply);
-  return reply.type(type).send(body);
+  return reply.send(body);
 }

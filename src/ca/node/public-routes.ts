@@ -51,8 +51,8 @@ export function revocationRoutes(
 ): FileRoute[] {
   const head: FileRoute = {
     path: CA_PATH.drlHead,
-    handle({ conditions }) {
-      if (heads.newest !== undefined) return cacheableAnswer(encodeSignedDrlHead(heads.newest), conditions, 1);
+    handle() {
+      if (heads.newest !== undefined) return cacheableAnswer(encodeSignedDrlHead(heads.newest), 1);
       throw new SwarmkeepError("there is no signed revocation head yet", {
         kind: "network",
         code: "no-head",
@@ -90,7 +90,7 @@ function bundleFor(member: Member, stores: BundleStores, request: FileRequest): 
 export function plainBundleRoute(member: Member, stores: BundleStores): FileRoute {
   return {
     path: CA_PATH.bundle,
-    handle: async (request) => cacheableAnswer(await bundleFor(member, stores, request), request.conditions),
+    handle: async (request) => cacheableAnswer(await bundleFor(member, stores, request)),
   };
 }
 

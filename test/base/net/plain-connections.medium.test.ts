@@ -22,7 +22,7 @@ describe("a TLS port with plain routes", () => {
   const peers: Peer[] = [];
   const handle: Route["handle"] = ({ peer, body }) => {
     peers.push(peer);
-    return { body: encodeCbor(body), headers: { etag: '"1"', "swarmkeep-roots": "3" }, maximumAge: 1, isCheap: false };
+    return { body: encodeCbor(body), etag: '"1"', headers: { "swarmkeep-roots": "3" }, maximumAge: 1, isCheap: false };
   };
   const routes: Route[] = [
     { method: "GET", path: "/open", allowsPlain: true, handle },
@@ -75,12 +75,8 @@ describe("a TLS port with plain routes", () => {
 
   it("sends only the headers that a small device or a cache reads", async () => {
     const fixture = await start();
-    const usual = ["content-type", "content-length", "connection"];
-    expect(headerNames(await ask(fixture, get("/open")))).to.have.members([
-      ...usual,
-      "cache-control",
-      "swarmkeep-roots",
-    ]);
+    const usual = ["content-type", "content-length", "connection", "date", "cache-control"];
+    expect(headerNames(await ask(fixture, get("/open")))).to.have.members([...usual, "etag", "swarmkeep-roots"]);
     expect(headerNames(await ask(fixture, get("/none")))).to.have.members([...usual, "x-request-id"]);
   });
 

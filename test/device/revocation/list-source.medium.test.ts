@@ -46,13 +46,8 @@ describe("following the revocation list", () => {
       async request(request) {
         const [answer, [path, search]] = [await client.request(request), request.path.split("?")];
         if (path !== CA_PATH.crl) return answer;
-        const conditions = { ifNoneMatch: undefined, ifModifiedSince: undefined };
         const route = routes.find((one) => one.path === path) as FileRoute;
-        const { body } = await route.handle({
-          conditions,
-          parameters: {},
-          query: new Map(new URLSearchParams(search)),
-        });
+        const { body } = await route.handle({ parameters: {}, query: new Map(new URLSearchParams(search)) });
         direct.push(body.length);
         return { ...answer, body: endpoint === withholds ? new Uint8Array() : body };
       },
@@ -94,7 +89,7 @@ describe("following the revocation list", () => {
         { files, heads: { newest: decodeSignedDrlHead(mesh.signedHead()) }, roots: {} } as never,
         mesh.clock,
       ),
-      { path: CA_PATH.bundle, handle: ({ conditions }) => cacheableAnswer(mesh.bundle, conditions) },
+      { path: CA_PATH.bundle, handle: () => cacheableAnswer(mesh.bundle) },
     ];
     const counted = routes.map((route): FileRoute => ({
       ...route,

@@ -2,10 +2,9 @@
  * Files that a validator publishes for TLS software: the mesh certificate and the revocation lists, signed by the
  * committee, on disk and in memory.
  */
-import { createHash } from "node:crypto";
-
 import type { DeviceSignatures } from "../../../base/encoding/signatures.js";
 import { decodeX509Certificate } from "../../../base/encoding/x509/x509.js";
+import { entityTag } from "../../../base/net/caching.js";
 import { MAXIMUM_CRL_LENGTH, readCrlFrame } from "../../core/x509/x509-crl.js";
 import { PUBLIC_FILE, readIfPresent, writeAtomically } from "../../../base/runtime/atomic-file.js";
 import type { DataFolder } from "../../../base/runtime/data-folder.js";
@@ -28,7 +27,7 @@ export interface PublishedFile {
   /** Seconds since 1970: beginning and end of the validity. */
   readonly modified: number;
   readonly until: number;
-  /** Strong validator (RFC 9110, section 8.8.3), with its quotes. */
+  /** The `entityTag` of the content. */
   readonly etag: string;
   /** The recent changes of a complete CRL; undefined for delta CRLs and certificates. */
   readonly history?: ListHistory | undefined;
@@ -43,11 +42,6 @@ const NAMES: Readonly<Record<FileName, string>> = {
 };
 
 const isAuthority = (name: FileName): boolean => name !== "crl" && name !== "deltaCrl";
-
-/** Returns the `etag` of a file. */
-export function entityTag(content: Uint8Array): string {
-  return `"${createHash("sha256").update(content).digest("base64url").slice(0, 22)}"`;
-}
 
 /** The last result of `isSignedBy` for each file, since a CRL can have many megabytes. */
 const verdicts = new WeakMap<PublishedFile, { readonly key: Uint8Array; readonly isSigned: boolean }>();

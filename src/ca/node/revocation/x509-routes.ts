@@ -1,11 +1,12 @@
 /** Routes of the mesh certificate and the revocation lists, as expected by RFC 5280 (section 4.2.1.13) and caches. */
+import { entityTag } from "../../../base/net/caching.js";
 import type { FileRequest, FileRoute } from "../../../base/net/plain-server.js";
 import type { Answer } from "../../../base/net/server.js";
 import { CA_PATH } from "../../core/paths.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
 import { BRIEF, SINCE, encodeListChanges } from "../../core/x509/list-changes.js";
 import { changesSince } from "./list-history.js";
-import { type FileName, type PublishedFile, type X509Files, entityTag } from "./x509-files.js";
+import type { FileName, PublishedFile, X509Files } from "./x509-files.js";
 import { seconds, systemClock } from "../../../base/runtime/clock.js";
 
 const PLACES: readonly { readonly path: string; readonly name: FileName; readonly type: string }[] = [
@@ -39,50 +40,27 @@ export function fileRoutes(files: X509Files): FileRoute[] {
   }));
 }
 
-/** Returns 304 for an unchanged file (RFC 9110, section 13.2.2: the entity tag takes precedence over the date). */
-export function fileAnswer(
-  file: Omit<PublishedFile, "tbs" | "number">,
-  type: string,
-  conditions: FileRequest["conditions"],
-): Answer {
-  const { ifNoneMatch, ifModifiedSince } = conditions;
-  const { content, etag, modified, until } = file;
-  // A cache that is cut off may keep the file until it expires (RFC 5861, section 4).
-  const spare = until - seconds(systemClock) - MAXIMUM_AGE - 1;
-  const headers = {
-    etag,
-    "last-modified": new Date(1000 * modified).toUTCString(),
-    expires: new Date(1000 * until).toUTCString(),
-    "cache-control": `public, max-age=${MAXIMUM_AGE}${spare > 0 ? `, stale-if-error=${spare}` : ""}`,
-  };
-  const isKnown =
-    ifNoneMatch === undefined
-      ? ifModifiedSince !== undefined && Date.parse(ifModifiedSince) >= 1000 * modified
-      : namesTag(ifNoneMatch, etag);
-  if (isKnown) return { status: 304, body: new Uint8Array(), type, headers };
-  return { body: content, type, headers };
-}
+export type ServedFile = Pick<PublishedFile, "content" | "etag" | "until">;
 
-function namesTag(ifNoneMatch: string, etag: string): boolean {
-  return ifNoneMatch.split(",").some((tag) => [etag, "*"].includes(tag.trim().replace(/^W\//, "")));
+/** Lets caches keep a file for a few seconds, and mirrors that are cut off until it expires, but neither beyond that. */
+export function fileAnswer({ content, etag, until }: ServedFile, type: string): Answer {
+  // Caches count whole seconds.
+  const left = until - seconds(systemClock) - 1;
+  // A copy of a file that is served although it has expired is no worse than the file.
+  const maximumAge = left < 0 ? MAXIMUM_AGE : Math.min(MAXIMUM_AGE, left);
+  return { body: content, type, etag, maximumAge, staleSeconds: left - maximumAge };
 }
 
 /** Returns only the changes of a list if the request names the list that its client has. */
-export function fileOrChanges(file: PublishedFile, type: string, { query, conditions }: FileRequest): Answer {
+export function fileOrChanges(file: PublishedFile, type: string, { query }: FileRequest): Answer {
   const since = query.get(SINCE);
-  if (since === undefined || file.history === undefined) return fileAnswer(file, type, conditions);
+  if (since === undefined || file.history === undefined) return fileAnswer(file, type);
   const changes = changesSince(file.history, since);
   const isLeftOut = changes.length > BRIEF_BYTES && query.has(BRIEF);
-  return cacheableAnswer(isLeftOut ? encodeListChanges(null) : changes, conditions);
+  return cacheableAnswer(isLeftOut ? encodeListChanges(null) : changes);
 }
 
 /** Returns CBOR that clients verify themselves, so that any cache may store and revalidate it. */
-export function cacheableAnswer(
-  body: Uint8Array,
-  { ifNoneMatch = "" }: FileRequest["conditions"],
-  maximumAge = MAXIMUM_AGE,
-): Answer {
-  const headers = { etag: entityTag(body), "cache-control": `public, max-age=${maximumAge}` };
-  if (namesTag(ifNoneMatch, headers.etag)) return { status: 304, body: new Uint8Array(), headers };
-  return { body, type: "application/cbor", headers };
+export function cacheableAnswer(body: Uint8Array, maximumAge = MAXIMUM_AGE): Answer {
+  return { body, etag: entityTag(body), maximumAge };
 }

@@ -1,6 +1,7 @@
 /** Stores and serves the documents that the root signs in a validator. */
 
 import { Refusal } from "../../../base/encoding/refusal.js";
+import { entityTag } from "../../../base/net/caching.js";
 import type { FileRoute } from "../../../base/net/plain-server.js";
 import type { Route } from "../../../base/net/server.js";
 import { nativeSignatures } from "../../../base/runtime/device-signatures.js";
@@ -21,7 +22,6 @@ import type { IssuingOptions } from "../issuing/issuing.js";
 import { companyHistory } from "../../core/company/company-history.js";
 import { RECORD_PATHS } from "../replication/carrying.js";
 import { openReplacedChains } from "./replaced-chains.js";
-import { entityTag } from "../revocation/x509-files.js";
 import { fileAnswer } from "../revocation/x509-routes.js";
 import { type Admission, RootDocument, type RootInForce, noCompanyChain } from "./root-document.js";
 import type { RootStore } from "../issuing/root-store.js";
@@ -132,11 +132,9 @@ function expectUnexpired<T extends Signed>(kind: DocumentKind<T>, offered: T, kn
 export function documentFile(path: string, type: string, read: () => readonly [Uint8Array, RootCrl]): FileRoute {
   return {
     path,
-    handle({ conditions }) {
-      const [content, { thisUpdate, nextUpdate }] = read();
-      const file = { content, etag: entityTag(content), modified: thisUpdate, until: nextUpdate };
-      // Two versions may be signed in one second, so If-Modified-Since is ignored and only the ETag is compared.
-      return fileAnswer(file, type, { ...conditions, ifModifiedSince: undefined });
+    handle() {
+      const [content, { nextUpdate }] = read();
+      return fileAnswer({ content, etag: entityTag(content), until: nextUpdate }, type);
     },
   };
 }

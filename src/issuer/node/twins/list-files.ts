@@ -6,6 +6,7 @@ import { concatBytes, utf8ToBytes } from "@noble/hashes/utils.js";
 
 import { pemParts } from "../../../base/encoding/pem-parts.js";
 import { Refusal } from "../../../base/encoding/refusal.js";
+import { entityTag } from "../../../base/net/caching.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import type { FileRoute } from "../../../base/net/plain-server.js";
 import { PUBLIC_FILE, makeFolder, readLimited, writeAtomically } from "../../../base/runtime/atomic-file.js";
@@ -16,10 +17,10 @@ import { WorkQueue } from "../../../base/runtime/work-queue.js";
 import type { IssuerChain } from "../../core/chain.js";
 import { MAXIMUM_CRL_TWIN_LENGTH, decodeCrlTwin } from "../../core/crl-twin.js";
 import { TWIN_PATH } from "../../core/twin-api.js";
-import { type PublishedFile, entityTag } from "../../../ca/node/revocation/x509-files.js";
+import type { PublishedFile } from "../../../ca/node/revocation/x509-files.js";
 import { expectUnexpiredList } from "../../../ca/node/revocation/list-expiry.js";
 import { historyOf } from "../../../ca/node/revocation/list-history.js";
-import { fileAnswer, fileOrChanges } from "../../../ca/node/revocation/x509-routes.js";
+import { type ServedFile, fileAnswer, fileOrChanges } from "../../../ca/node/revocation/x509-routes.js";
 import type { ChainStore } from "../chain-store.js";
 
 /** Identifies an issuer's complete CRL or its delta CRL. */
@@ -37,9 +38,7 @@ async function describe(content: Uint8Array, previous?: PublishedFile): Promise<
   return { content, tbs, number, modified: thisUpdate, until: nextUpdate, etag: entityTag(content), history };
 }
 
-type ServedFile = Omit<PublishedFile, "tbs" | "number">;
-
-async function inPem(lists: readonly Uint8Array[], { modified, until }: PublishedFile): Promise<ServedFile> {
+async function inPem(lists: readonly Uint8Array[], { until }: PublishedFile): Promise<ServedFile> {
   const [parts, pace] = [[] as Uint8Array[], new Pace("urgent")];
   for (const list of lists) {
     for (const part of pemParts("X509 CRL", list)) {
@@ -48,7 +47,7 @@ async function inPem(lists: readonly Uint8Array[], { modified, until }: Publishe
     }
   }
   const content = concatBytes(...parts);
-  return { content, etag: entityTag(content), modified, until };
+  return { content, etag: entityTag(content), until };
 }
 
 export class ListFiles {
@@ -122,9 +121,7 @@ export class ListFiles {
     return [
       {
         path: TWIN_PATH.allLists,
-        // The file can change twice within a second, so If-Modified-Since is ignored and only the ETag is compared.
-        handle: async ({ conditions }) =>
-          fileAnswer(await this.#allLists(), "application/x-pem-file", { ...conditions, ifModifiedSince: undefined }),
+        handle: async () => fileAnswer(await this.#allLists(), "application/x-pem-file"),
       },
       {
         path: `${TWIN_PATH.list}:name`,

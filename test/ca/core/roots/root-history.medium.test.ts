@@ -208,11 +208,7 @@ describe("the root's successors", () => {
     // Each call is answered by a validator that has just started.
     const call = async (method: string, path: string, body?: Uint8Array) => {
       const { routes } = await openRootDocuments(host as never, member as never, world.roots);
-      return (
-        await routes
-          .find((one) => one.method === method && one.path === path)
-          ?.handle({ body, conditions: {} } as never)
-      )?.body;
+      return (await routes.find((one) => one.method === method && one.path === path)?.handle({ body } as never))?.body;
     };
     const post = async ({ certificate, sign }: TestRoot, number: number) => {
       const fields = { number, thisUpdate: NOW, nextUpdate: NOW + YEAR, entries: [] };

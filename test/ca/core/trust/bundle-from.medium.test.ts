@@ -75,8 +75,7 @@ describe("a trust bundle from a generation on", () => {
     const [expected, { projection, roots }] = [await mesh.bundle(3), mesh.world];
     const member = { signingStatus: { projection }, nowSeconds: () => NOW };
     const route = plainBundleRoute(member as never, { roots, listPath: mesh.listPath } as never);
-    const conditions = { ifNoneMatch: undefined, ifModifiedSince: undefined };
-    const { body } = await route.handle({ query: new Map([["from", "3"]]), parameters: {}, conditions });
+    const { body } = await route.handle({ query: new Map([["from", "3"]]), parameters: {} });
     expect(body).to.deep.equal(expected);
   });
 

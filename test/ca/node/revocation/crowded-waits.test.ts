@@ -12,7 +12,6 @@ describe("a crowd that waits for another list", () => {
     let released = 0;
     const answers = Array.from({ length: 203 }, () =>
       waits.untilNews({
-        conditions: { ifNoneMatch: undefined, ifModifiedSince: undefined },
         parameters: {},
         query: new Map(Object.entries({ since: "1", wait: "270" })),
         hold: (wait) => wait(new AbortController().signal).then(() => void released++),

@@ -46,7 +46,7 @@ describe("the lists that a validator serves", () => {
       const [wanted = "", search] = url.split("?");
       const route = routes.find((one) => one.path === wanted) ?? routes.at(-1);
       const parameters = { name: wanted.slice(TWIN_PATH.list.length) };
-      const request = { conditions: {}, parameters, query: new Map(new URLSearchParams(search)) };
+      const request = { parameters, query: new Map(new URLSearchParams(search)) };
       return Uint8Array.from((await route?.handle(request as never))?.body ?? []);
     }
     return { path, files, heads, twins, get, served: () => Promise.all([CA_PATH.drlHead, ...LISTS].map(get)) };

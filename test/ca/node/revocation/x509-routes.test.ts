@@ -13,13 +13,13 @@ import type { HttpListener } from "../../../../src/base/net/http-listener.js";
 import { startPlainServer } from "../../../../src/base/net/plain-server.js";
 import { CA_PATH } from "../../../../src/ca/core/paths.js";
 import { type DataFolder, openDataFolder } from "../../../../src/base/runtime/data-folder.js";
-import { FakeClock } from "../../../../src/base/runtime/clock.js";
+import { FakeClock, seconds, systemClock } from "../../../../src/base/runtime/clock.js";
 import { revocationRoutes } from "../../../../src/ca/node/public-routes.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import { COSE_ALG } from "../../../../src/base/statements/cose.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { X509Files } from "../../../../src/ca/node/revocation/x509-files.js";
-import { fileRoutes } from "../../../../src/ca/node/revocation/x509-routes.js";
+import { fileAnswer, fileRoutes } from "../../../../src/ca/node/revocation/x509-routes.js";
 import { codeOf } from "../../../errors.js";
 import { NOW, groupSign, meshId, seed, trust } from "../../core/fixtures.js";
 import { closeAll, raw, serve } from "../../../base/net/server-fixture.js";
@@ -34,8 +34,6 @@ function list(number: number, base?: number): Uint8Array {
   const tbs = crlToSign({ number, base, ...times, entries }, authority);
   return signedBySwarm(tbs, groupSign(COSE_ALG.eddsa, tbs));
 }
-
-const date = (seconds: number): string => new Date(1000 * seconds).toUTCString();
 
 describe("revocation lists over HTTP", () => {
   let folder: DataFolder;
@@ -66,7 +64,7 @@ describe("revocation lists over HTTP", () => {
   it("waits briefly for a CRL that is due instead of serving the expired one", async () => {
     const [clock, head] = [new FakeClock(1_000 * (NOW + 1_000)), { expires: NOW }];
     const routes = revocationRoutes({ files, heads: { newest: { head } }, roots: {} } as never, clock);
-    const request = { conditions: {}, parameters: {}, query: new Map() } as never;
+    const request = { parameters: {}, query: new Map() } as never;
     const ask = async () => (await routes.find(({ path }) => path === CA_PATH.crl)?.handle(request))?.body;
     await files.put("crl", list(7));
     expect(await codeOf(ask()), "without a valid head").to.equal("head-stale");
@@ -84,17 +82,22 @@ describe("revocation lists over HTTP", () => {
     await files.put("crl", list(7));
     const answer = await get(CA_PATH.crl);
     expect(answer.status).to.equal(200);
-    expect(Object.fromEntries(answer.headers)).to.include({
-      "content-type": "application/pkix-crl",
-      "last-modified": date(NOW + 7),
-      expires: date(NOW + 907),
-    });
-    expect(answer.headers.get("cache-control")).to.match(/^public, max-age=10(,|$)/);
+    expect(answer.headers.get("content-type")).to.equal("application/pkix-crl");
+    expect(answer.headers.get("cache-control")).to.match(/^public, max-age=10, /);
     expect(answer.headers.get("etag")).to.match(/^"[A-Za-z0-9_-]{22}"$/);
     expect(new Uint8Array(await answer.arrayBuffer())).to.deep.equal(list(7));
     const head = await get(CA_PATH.crl, {}, "HEAD");
     expect([head.status, (await head.arrayBuffer()).byteLength]).to.deep.equal([200, 0]);
     expect(head.headers.get("content-length")).to.equal(String(list(7).length));
+  });
+
+  it("a cache may keep a file neither fresh nor stale beyond the file's end", () => {
+    for (const left of [2, 5, 11, 12, 3_600]) {
+      const file = { content: new Uint8Array(), etag: '"1"', until: seconds(systemClock) + left };
+      const { maximumAge = 0, staleSeconds = 0 } = fileAnswer(file, "");
+      // A machine that stalls may have let the file expire.
+      if (seconds(systemClock) < file.until) expect(maximumAge + Math.max(0, staleSeconds)).to.be.below(left);
+    }
   });
 
   it("answers a conditional request for an unchanged CRL with 304", async () => {
@@ -111,10 +114,6 @@ describe("revocation lists over HTTP", () => {
     expect(await statusOf({ "if-none-match": `"other", W/${etag}` })).to.equal(304);
     expect(await statusOf({ "if-none-match": "*" })).to.equal(304);
     expect(await statusOf({ "if-none-match": '"other"' })).to.equal(200);
-    expect(await statusOf({ "if-modified-since": date(NOW + 7) })).to.equal(304);
-    expect(await statusOf({ "if-modified-since": date(NOW + 6) })).to.equal(200);
-    expect(await statusOf({ "if-modified-since": "yesterday" })).to.equal(200);
-    expect(await statusOf({ "if-none-match": '"other"', "if-modified-since": date(NOW + 7) })).to.equal(200);
     await files.put("crl", list(8));
     expect(await statusOf({ "if-none-match": etag })).to.equal(200);
   });
@@ -126,7 +125,7 @@ describe("revocation lists over HTTP", () => {
       raw(server, `GET ${CA_PATH.crl} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n${more}\r\n`);
     const answer = await ask("");
     expect(answer).to.match(/^HTTP\/1.1 200/);
-    expect(answer).to.contain(`last-modified: ${date(NOW + 7)}`);
+    expect(answer).to.contain("cache-control: public, max-age=10, ");
     const etag = /^etag: (.*)\r$/m.exec(answer)?.[1];
     expect(await ask(`if-none-match: ${etag}\r\n`)).to.match(/^HTTP\/1.1 304/);
   });

@@ -172,8 +172,7 @@ export class TwinWorld {
   async ask(seat: number, path: string, body: Uint8Array = new Uint8Array(), parameters = {}) {
     const route = this.member(seat).part.routes.find((one) => one.path === path) as CalledRoute;
     const caller = { kind: "validator", account: "peer" } as Parameters<CalledRoute["handle"]>[1];
-    const conditions = { ifNoneMatch: undefined, ifModifiedSince: undefined };
-    return route.handle({ body, parameters, conditions, query: new Map() as Exchange["query"] } as Exchange, caller);
+    return route.handle({ body, parameters, query: new Map() as Exchange["query"] } as Exchange, caller);
   }
 
   close(): void {
