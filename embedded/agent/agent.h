@@ -22,6 +22,8 @@ int report_file(const char *path, const char *name, const char *participle);
 int report_problem(sk_status problem, const char *detail);
 /* Reports the refusal that is the problem of a sleep. */
 int report_refusal(const sk_action *sleep);
+/* Reports an answer that is not a validator's, with the code http-NNN. */
+int report_foreign_answer(unsigned status, const char *message);
 
 /* Chooses whether the following reports are warnings, after which the agent goes on. Returns the previous choice. */
 bool report_as_warnings(bool is_warning);
@@ -32,6 +34,34 @@ typedef struct {
 
 /* Formats seconds since 1970 as in RFC 3339. */
 date_text date_of(uint64_t seconds);
+
+/* ---- proxy.c: chooses the proxy (docs/devices/networks.md) ---- */
+
+typedef struct {
+  const char *source;  /* the name of the option or the variable, or null if there is no proxy */
+  const char *problem; /* why its value is invalid, or null */
+  http_proxy server;
+} proxy_setting;
+
+typedef struct {
+  char text[300];
+} proxy_text;
+
+/*
+ * Reads the value of --proxy, or if that is null the environment, and erases the passwords in both.
+ * An invalid variable fails only the requests that need it.
+ */
+int proxy_read(proxy_setting *it, char *option);
+
+bool proxy_is_for(const proxy_setting *it, const char *host, uint16_t port);
+
+/* Returns "the proxy HOST:PORT of SOURCE". */
+proxy_text proxy_name(const proxy_setting *it);
+
+int proxy_report_setting(const proxy_setting *it);
+
+/* Returns whether a word may be a proxy's address with a password. */
+bool proxy_resembles_login(const char *word);
 
 /* ---- options.c: the command line ---- */
 
@@ -46,7 +76,7 @@ typedef struct {
   size_t public_key_size;    /* of --key-type, or 0 */
   uint32_t interval_seconds; /* or 0 */
   size_t list_limit;         /* in bytes */
-  http_address proxy;        /* with the port 0 if there is none */
+  proxy_setting proxy;
   bool is_once, has_no_crl, is_verbose;
 } options;
 
@@ -116,7 +146,13 @@ int validity_check(const sk_identity *identity, bool needs_list);
 /* The outcome of the requests from one sleep of the library to the next. It begins as zeros. */
 typedef struct {
   sk_action action; /* the last one */
-  char last_failure[512];
+  char last_failure[1024];
+  /* What has kept the last request from its validator, as far as the agent can tell. */
+  struct {
+    enum { OBSTACLE_NONE, OBSTACLE_SETTING, OBSTACLE_PROXY, OBSTACLE_ANSWER } kind;
+    unsigned status; /* of the answer */
+    char message[1024];
+  } obstacle;
   bool is_list_too_long;
 } check;
 

@@ -1,8 +1,55 @@
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent.h"
 #include "clock.h"
+
+/* The library's code of a refusal that has none of its own. */
+#define FOREIGN_CODE "http-"
+
+enum { STATUS_OK = 200, CBOR_TYPE_SHIFT = 5, CBOR_TYPE_MAP = 5 };
+
+static void describe_foreign_answer(char *out, size_t room, const proxy_setting *proxy, const sk_action *request,
+                                    unsigned status) {
+  bool is_proxied = proxy_is_for(proxy, request->host, request->port);
+  (void)snprintf(out, room,
+                 strchr(request->host, ':') ? "%s has answered a request for [%s]:%u with %sthe status %u"
+                                            : "%s has answered a request for %s:%u with %sthe status %u",
+                 is_proxied ? proxy_name(proxy).text : "a proxy or a login page", request->host,
+                 (unsigned)request->port, status == STATUS_OK ? "a web page and " : "", status);
+}
+
+/* A validator's refusal is a CBOR map. */
+static bool is_foreign_refusal(const sk_response *response) {
+  if (response->status == 0 || response->status == STATUS_OK) return false;
+  return response->body.size == 0 || *response->body.data >> CBOR_TYPE_SHIFT != CBOR_TYPE_MAP;
+}
+
+/* Makes the request, and notes its obstacle. Returns whether it is for the proxy. */
+static bool ask(const proxy_setting *proxy, check *current, http_answer *answer) {
+  const sk_action *request = &current->action;
+  bool is_proxied = proxy_is_for(proxy, request->host, request->port);
+  if (is_proxied && proxy->problem) {
+    *answer = (http_answer){.failure = "the proxy's address is invalid"};
+    current->obstacle.kind = OBSTACLE_SETTING;
+    return false;
+  }
+  http_exchange(request, is_proxied ? &proxy->server : NULL, answer);
+  char *message = current->obstacle.message;
+  if (is_proxied && !answer->is_connected) {
+    current->obstacle.kind = OBSTACLE_PROXY;
+    (void)snprintf(message, sizeof current->obstacle.message, "%s cannot be used: %s", proxy_name(proxy).text,
+                   answer->failure);
+  } else if (answer->is_web_page || is_foreign_refusal(&answer->response)) {
+    current->obstacle.kind = OBSTACLE_ANSWER;
+    current->obstacle.status = answer->is_web_page ? STATUS_OK : answer->response.status;
+    describe_foreign_answer(message, sizeof current->obstacle.message, proxy, request, current->obstacle.status);
+  } else if (answer->response.status != 0) {
+    current->obstacle.kind = OBSTACLE_NONE;
+  }
+  return is_proxied;
+}
 
 static void exchange(data_folder *it, check *current) {
   static http_answer answer;
@@ -11,14 +58,14 @@ static void exchange(data_folder *it, check *current) {
   char request[400];
   (void)snprintf(request, sizeof request, "%s:%u%s", action->host, (unsigned)action->port, action->path);
   if (action->is_list) action->answer_limit = it->given->list_limit;
-  http_exchange(action, &it->given->proxy, &answer);
+  bool is_proxied = ask(&it->given->proxy, current, &answer);
   sk_status status = SK_AGAIN;
   while (status == SK_AGAIN) status = sk_answer(it->device, clock_milliseconds(), &answer.response);
   const char *outcome = answer.failure ? answer.failure : sk_code(status);
   if (it->given->is_verbose) (void)fprintf(stderr, "request %s: %u, %s\n", request, answer.response.status, outcome);
   if (status != SK_OK)
-    (void)snprintf(current->last_failure, sizeof current->last_failure, "the last failure was at %s: %s", request,
-                   outcome);
+    (void)snprintf(current->last_failure, sizeof current->last_failure, "the last failure was at %s%s%s: %s", request,
+                   is_proxied ? " through " : "", is_proxied ? proxy_name(&it->given->proxy).text : "", outcome);
   if (action->is_list && answer.is_too_long) current->is_list_too_long = true;
   if (action->is_list && status == SK_OK) {
     current->is_list_too_long = false;
@@ -37,15 +84,31 @@ bool check_continue(data_folder *it, check *current, uint32_t milliseconds) {
   return false;
 }
 
+static int report_obstacle(const proxy_setting *proxy, const check *ended) {
+  if (ended->obstacle.kind == OBSTACLE_SETTING) return proxy_report_setting(proxy);
+  if (ended->obstacle.kind == OBSTACLE_PROXY) return report("proxy-unreachable", "%s", ended->obstacle.message);
+  return report_foreign_answer(ended->obstacle.status, ended->obstacle.message);
+}
+
+static int report_refused(const proxy_setting *proxy, const sk_action *sleep) {
+  if (strncmp(sleep->refusal, FOREIGN_CODE, strlen(FOREIGN_CODE)) != 0) return report_refusal(sleep);
+  char message[1024];
+  unsigned status = (unsigned)strtoul(sleep->refusal + strlen(FOREIGN_CODE), NULL, 10);
+  describe_foreign_answer(message, sizeof message, proxy, sleep, status);
+  return report_foreign_answer(status, message);
+}
+
 int check_report(const data_folder *it, const check *ended) {
   const char *detail = *ended->last_failure ? ended->last_failure : "--verbose shows the requests";
   if (ended->action.kind != SK_SLEEP)
     return report("too-slow", "the check is unfinished after %d s; %s", CHECK_MILLISECONDS / 1000, detail);
   sk_status problem = ended->action.problem;
   if (problem == SK_OK) return 0;
-  if (problem == SK_REFUSED) return report_refusal(&ended->action);
+  if (problem == SK_REFUSED) return report_refused(&it->given->proxy, &ended->action);
   if (problem == SK_UNREACHABLE && ended->is_list_too_long)
     return report("list-too-long", "the revocation list is said to have more than %zu kB",
                   it->given->list_limit / 1000);
+  bool lacks_answers = problem == SK_UNREACHABLE || problem == SK_NO_TIME || problem == SK_MALFORMED;
+  if (lacks_answers && ended->obstacle.kind != OBSTACLE_NONE) return report_obstacle(&it->given->proxy, ended);
   return report_problem(problem, problem == SK_STORAGE_FAILED ? strerror(it->store.write_error) : detail);
 }

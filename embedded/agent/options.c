@@ -48,7 +48,8 @@ static const struct {
     {"--no-crl", "", RUN, "run: fetch no revocation list; only if no program here verifies peers"},
     {"--max-list", "KB", RUN,
      "run: the size of the longest list; by default " DEFAULT_LIST_LIMIT ", about 12,000 entries"},
-    {"--proxy", "HOST:PORT", JOIN | RUN, "join, run: an HTTP proxy that forwards requests to the validators"},
+    {"--proxy", "ADDRESS", JOIN | RUN,
+     "join, run: HOST:PORT or http://USER:PASSWORD@HOST:PORT; by default $http_proxy"},
     {"--verbose", "", JOIN | RUN, "join, run: log each request"},
 };
 
@@ -87,19 +88,6 @@ static int parse_list_limit(const char *text, size_t *bytes) {
   return 0;
 }
 
-static int parse_address(const char *text, http_address *address) {
-  const char *colon = strrchr(text, ':');
-  char *end = NULL;
-  unsigned long port = colon && isdigit((unsigned char)colon[1]) ? strtoul(colon + 1, &end, 10) : 0;
-  size_t brackets = port && text[0] == '[' && colon[-1] == ']' ? 1 : 0;
-  size_t size = port ? (size_t)(colon - text) - 2 * brackets : 0;
-  if (size == 0 || size >= sizeof address->host || port > UINT16_MAX || *end || strchr(text, '/'))
-    return report("usage", "--proxy needs HOST:PORT, such as proxy.example.com:3128, not \"%s\"", text);
-  memcpy(address->host, text + brackets, size);
-  address->port = (uint16_t)port;
-  return 0;
-}
-
 static int parse_key_type(const char *text, size_t *size) {
   *size = !strcmp(text, "p256") ? SK_P256_KEY_SIZE : !strcmp(text, "ed25519") ? SK_ED25519_KEY_SIZE : 0;
   return *size ? 0 : report("usage", "--key-type needs p256 or ed25519, not \"%s\"", text);
@@ -124,11 +112,11 @@ static int collect(command name, int count, char **words, const char *values[FLA
     flag i = 0;
     while (i < FLAG_COUNT && (strlen(FLAGS[i].name) != size || strncmp(FLAGS[i].name, word, size) != 0)) i++;
     /* A word that is not a flag may be a part of a token, which must not reach a log. */
-    if (*word != '-')
+    if (*word != '-' || memchr(word, '@', size))
       return report("usage", "`%s` takes only options, such as %s, but word %d is not one", COMMANDS[name],
                     1 << name == JOIN ? "--token-file FILE" : "--data FOLDER", at + 2);
     if (i == FLAG_COUNT || !(FLAGS[i].commands & 1 << name))
-      return report("usage", "`%s` has no option %.*s", COMMANDS[name], (int)size, word);
+      return report("usage", "`%s` has no option %.*s", COMMANDS[name], (int)strcspn(word, "=: "), word);
     if (values[i]) return report("usage", "%s is given twice", FLAGS[i].name);
     if (!*FLAGS[i].value && word[size]) return report("usage", "%s takes no value", FLAGS[i].name);
     if (!*FLAGS[i].value) values[i] = word;
@@ -137,6 +125,14 @@ static int collect(command name, int count, char **words, const char *values[FLA
     if (!values[i] || !*values[i]) return report("usage", "%s needs a value: %s", FLAGS[i].name, FLAGS[i].value);
   }
   return 0;
+}
+
+/* Returns whether a word after the command is the value of a flag, or the flag with its value. */
+static bool belongs_to(flag i, char **words, int at) {
+  size_t size = strlen(FLAGS[i].name);
+  if (at == 0) return false;
+  if (strncmp(words[at], "--", 2) != 0) return !strcmp(words[at - 1], FLAGS[i].name);
+  return !strncmp(words[at], FLAGS[i].name, size) && words[at][size] == '=';
 }
 
 int options_parse(options *given, int count, char **words) {
@@ -148,6 +144,9 @@ int options_parse(options *given, int count, char **words) {
   for (int at = 0; at < count; at++)
     if (strstr(words[at], "skjoin1_"))
       return report("usage", "word %d has a join token; give a file with it, or - for the standard input", at + 1);
+  for (int at = 0; at < count; at++)
+    if (proxy_resembles_login(words[at]) && !belongs_to(PROXY, words, at) && !belongs_to(HOOK, words, at))
+      return report("usage", "word %d seems to have a password; give --proxy ADDRESS after the command", at + 1);
   command name = COMMAND_VERSION;
   while (strcmp(COMMANDS[name], words[0]) != 0)
     if (name++ == COMMAND_STATUS) return report("usage", "give join, run, status or key, not \"%.20s\"", words[0]);
@@ -175,6 +174,6 @@ int options_parse(options *given, int count, char **words) {
   if (!failure && values[KEY_TYPE]) failure = parse_key_type(values[KEY_TYPE], &given->public_key_size);
   if (!failure && values[KEY_GROUP]) failure = parse_group(values[KEY_GROUP], &given->key_group);
   if (!failure && values[INTERVAL]) failure = parse_interval(values[INTERVAL], &given->interval_seconds);
-  if (!failure && values[PROXY]) failure = parse_address(values[PROXY], &given->proxy);
+  if (!failure) failure = proxy_read(&given->proxy, (char *)values[PROXY]);
   return failure;
 }

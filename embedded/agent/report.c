@@ -19,6 +19,8 @@ typedef struct {
 #define CHECK_KERNEL "Check that memory is free, and that the kernel has getrandom, as from Linux 3.17 on."
 #define RESTORE_KEY "Restore key.pem. Without it, the registrar has to run `swarmkeep fleet replace`."
 #define ASK_REGISTRAR "Ask the fleet's registrar: a hold can be released, a revocation is permanent."
+#define WITHOUT_PROXY "To go without it, list the validators in no_proxy, and leave out --proxy."
+#define GIVE_LOGIN "Check the user and password in http://USER:PASSWORD@HOST:PORT. The proxy has to offer Basic."
 
 /* The last row of each table is for all other codes. */
 static const remedy OWN[] = {
@@ -58,6 +60,8 @@ static const remedy OWN[] = {
     {"tls-files-invalid", NETWORK, "Repeat `join` if it has failed. Otherwise `run` names the cause in a warning."},
     {"unreachable", NETWORK,
      "Check the network, and that the validators run Swarmkeep 0.7.0 or later, with their routes without TLS."},
+    {"bad-proxy", USAGE, "Write http://HOST:PORT or http://USER:PASSWORD@HOST:PORT, and percent-encode the password."},
+    {"proxy-unreachable", NETWORK, "Check the proxy's address, and that it runs. " WITHOUT_PROXY},
     {"no-time", NETWORK, "Check that the device reaches most validators, within 20 s for each request."},
     {"too-slow", NETWORK, "Try again; `run` does so itself. On a slow link, choose a longer --interval, or --no-crl."},
     {"list-too-long", NETWORK, "If this persists, raise --max-list; the agent needs up to three times that in memory."},
@@ -78,8 +82,16 @@ static const remedy REFUSALS[] = {
     {"keys-not-certified", NETWORK, "If this persists, ask the founder to run `swarmkeep mesh certify`."},
     {"plain-routes-off", REFUSED,
      "Ask the operators for `swarmkeep validator init --plain-routes`, or use `swarmkeep`."},
-    {NULL, NETWORK,
-     "Try again; `run` does so itself. See Swarmkeep's reference of errors; a code http-NNN is a proxy's."},
+    {NULL, NETWORK, "Try again; `run` does so itself. See Swarmkeep's reference of errors."},
+};
+
+/* tinyproxy answers a wrong password with 401. */
+static const remedy FOREIGN_ANSWERS[] = {
+    {"http-401", NETWORK, GIVE_LOGIN},
+    {"http-407", NETWORK, GIVE_LOGIN},
+    {"http-403", NETWORK, "Have the proxy allow this device, and the validators' hosts and ports. " WITHOUT_PROXY},
+    {"http-5", NETWORK, "See the proxy's log, and check that it reaches the validators. " WITHOUT_PROXY},
+    {NULL, NETWORK, "Check whether the network needs a login in a browser, or a proxy filters these requests."},
 };
 
 static bool warns;
@@ -132,6 +144,14 @@ int report_refusal(const sk_action *sleep) {
   (void)snprintf(message, sizeof message, "%s:%u has refused a request, in an unsigned answer", sleep->host,
                  (unsigned)sleep->port);
   return print(REFUSALS, warns, sleep->refusal, message);
+}
+
+int report_foreign_answer(unsigned status, const char *message) {
+  char code[16];
+  (void)snprintf(code, sizeof code, "http-%u", status);
+  const remedy *row = FOREIGN_ANSWERS;
+  while (row->code && strncmp(row->code, code, strlen(row->code)) != 0) row++;
+  return print(&(remedy){NULL, row->exit_code, row->advice}, warns, code, message);
 }
 
 int report_problem(sk_status problem, const char *detail) {

@@ -33,7 +33,8 @@ target_link_libraries(fuzz-targets PRIVATE swarmkeep_linux)
 
 set(SWARMKEEP_FUZZ_FLAGS "" CACHE STRING "Further flags of the fuzzer, as a list, such as those for coverage")
 file(GLOB headers CONFIGURE_DEPENDS fuzz/*.h ../include/*.h ../src/*.h ../port/*.h ../port/linux/*.h ../agent/*.h)
-set(fuzzed ${targets} ${library} ${port} ${PROJECT_SOURCE_DIR}/agent/http_head.c)
+file(GLOB agent_parsers ../agent/http_head.c ../agent/http_body.c ../agent/http_proxy.c)
+set(fuzzed ${targets} ${library} ${port} ${agent_parsers})
 add_custom_command(OUTPUT swarmkeep-fuzz
   COMMAND clang-22 -std=c99 -O1 -gline-tables-only -fsanitize=fuzzer ${sanitizers} ${SWARMKEEP_FUZZ_FLAGS}
           $<TARGET_PROPERTY:fuzz-targets,COMPILE_OPTIONS>

@@ -210,7 +210,7 @@ withTool("cmake", "swarmkeep-lite", () =>
         chmodSync(file(NAME, "tls/tls.key"), 0o640);
         const offline = `--proxy=127.0.0.1:${(await freePorts(1))[0]}`;
         const { code, stderr } = await lite(NAME, ...once(NAME), offline);
-        expect(stderr).to.contain("(unreachable)").and.to.contain("(tls-key-kept)");
+        expect(stderr).to.contain("(proxy-unreachable)").and.to.contain("(tls-key-kept)");
         expect(code, stderr).to.equal(0);
         await expectUsableFiles(NAME);
         expect(read(NAME, "tls/tls.key.old-1")).to.equal("another key");

@@ -1,4 +1,4 @@
-/** swarmkeep-lite without a mesh: its command line, its keys and tokens, and the limits of its HTTP client. */
+/** swarmkeep-lite without a mesh: its command line, its keys and its tokens. */
 import { type KeyObject, generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -17,10 +17,10 @@ import { hostAgent } from "./built-agent.js";
 
 withTool("cmake", "swarmkeep-lite", () =>
   describe("swarmkeep-lite", () => {
-    let [program, data, token, proxy, answer] = ["", "", "", "", ""];
+    let [program, data, token, proxy] = ["", "", "", ""];
     let mesh: TestMesh;
     /** Every request ends here. */
-    const server = createServer((socket) => socket.on("error", () => undefined).once("data", () => socket.end(answer)));
+    const server = createServer((socket) => socket.on("error", () => undefined).once("data", () => socket.end()));
 
     const lite = (words: string, input?: string): Promise<Ran> =>
       run(program, [...words.split(" "), `--data=${data}`], input);
@@ -39,7 +39,7 @@ withTool("cmake", "swarmkeep-lite", () =>
       await once(server.listen(0, "127.0.0.1"), "listening");
       proxy = `127.0.0.1:${(server.address() as AddressInfo).port}`;
     });
-    beforeEach(async () => void ([data, answer] = [join(await scratchFolder(), "data"), ""]));
+    beforeEach(async () => void (data = join(await scratchFolder(), "data")));
     after(() => void server.close());
     after(removeScratchFolders);
 
@@ -58,7 +58,7 @@ withTool("cmake", "swarmkeep-lite", () =>
         "run --out a --once=no": "--once takes no value",
         "run --out a --interval 10": 'not "10"',
         "run --out a --interval 25h": 'not "25h"',
-        "run --out a --proxy 127.0.0.1:65536": 'not "127.0.0.1:65536"',
+        "run --out a --proxy 127.0.0.1:65536": "from 1 to 65535 (bad-proxy)",
         "run --out a --max-list 1MB": 'not "1MB"',
         "status --once": "has no option --once",
         "key --key-type rsa": 'not "rsa"',
@@ -115,23 +115,6 @@ withTool("cmake", "swarmkeep-lite", () =>
       await expectFailure(joinWith(token), 3, "(key-missing)");
       for (const slot of ["state.0", "state.1"]) writeFileSync(join(data, slot), "damaged");
       await expectFailure(lite("status"), 3, "(state-damaged)");
-    });
-
-    it("drops answers that are cut, too long, or not HTTP with one length", async () => {
-      const start = "HTTP/1.1 200 OK\r\n";
-      const cases = [
-        [`${start}Content-Length: 5\r\n\r\nabc`, "closed before the end"],
-        [`${start}content-length: 100001\r\n\r\n`, "too long"],
-        [`${start}content-length: 4294967297\r\n\r\na`, "not HTTP"],
-        [`${start}content-length: 1\r\ncontent-length: 1\r\n\r\na`, "not HTTP"],
-        [`${start}transfer-encoding: chunked\r\n\r\n0\r\n\r\n`, "not HTTP"],
-        [`${start}x: ${"x".repeat(8192)}\r\ncontent-length: 0\r\n\r\n`, "not HTTP"],
-        [`${start}CONTENT-LENGTH:\t1 \r\n\r\nab`, "200, malformed"],
-      ] as const;
-      for (const [text, failure] of cases) {
-        answer = text;
-        await expectFailure(joinWith(token), 5, failure);
-      }
     });
   }),
 );

@@ -141,6 +141,16 @@ export async function seedsOfTargets(call: Driver): Promise<Record<string, Seeds
     http: {
       inputs: [`HTTP/1.1 200 OK\r\n${HEADERS}Content-Length: 2\r\n\r\nok`, "HTTP/1.0 404\r\ncontent-length:0\r\n\r\n"],
     },
+    "http-content": {
+      inputs: [
+        "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2 ;a=b\r\nok\r\n0\r\nc: d\r\n\r\n",
+        "HTTP/1.1 200 OK\nContent-Length: 2,\n 2\nContent-Type: text/html\n\nok",
+      ],
+    },
+    "proxy-address": { inputs: ["http://till:blue%2Fotter@proxy.example:3128/", "[fe80::1%25eth0]:3128"] },
+    "no-proxy": {
+      inputs: ["a.example<part>*.b.example, .example:7400", "10.1.2.3<part><-loopback>,[fd00::1]:1,::/9,10.0.0.0/8"],
+    },
     "pem-key": { inputs: keys.map((key) => pem("PRIVATE KEY", key)) },
     "pem-list": { inputs: [pem("X509 CRL", rekeyed.list())] },
     neighbours: { inputs: meetings(), slot: (await recorded(call, dated)).slots.toSorted((a, b) => a.compare(b))[1] },

@@ -43,6 +43,9 @@ describe("the fuzz targets of the C library", function () {
       "sk_take_proof",
       "sk_answer",
       "http_parse_head",
+      "http_body_decode",
+      "http_parse_proxy",
+      "http_bypasses_proxy",
       "key_from_pem",
       "pem_decode",
     ];

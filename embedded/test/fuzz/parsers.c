@@ -148,8 +148,45 @@ static bool http(sk_bytes input) {
   http_head head;
   if (http_parse_head(input, &head) != HTTP_COMPLETE) return false;
   fuzz_touch(head.headers);
-  FUZZ_CHECK(head.size <= input.size);
+  FUZZ_CHECK(head.size <= input.size && head.size <= HTTP_HEAD_LIMIT);
   return true;
+}
+
+/* A body has the same content and end, whether it arrives at once or byte by byte. */
+static bool http_content(sk_bytes input) {
+  http_head head;
+  if (http_parse_head(input, &head) != HTTP_COMPLETE || head.size == input.size) return false;
+  const sk_bytes sent = sk_from(input, head.size);
+  uint8_t *content = (uint8_t *)fuzz_joined(sent, SK_NONE).data;
+  size_t size = sent.size, done = 0;
+  http_body whole = http_body_begin(&head), split = whole;
+  const http_progress progress = http_body_decode(&whole, content, &size);
+  http_progress last = HTTP_INCOMPLETE;
+  for (size_t at = 0; at < sent.size; at++) {
+    uint8_t byte = sent.data[at];
+    size_t count = 1;
+    last = http_body_decode(&split, &byte, &count);
+    if (count > 0) FUZZ_CHECK(done < size && content[done++] == byte);
+  }
+  FUZZ_CHECK(last == progress && done == size);
+  return progress == HTTP_COMPLETE;
+}
+
+/* Messages name the host, so it has to come from behind the password. */
+static bool proxy_address(sk_bytes input) {
+  const char *text = (const char *)fuzz_joined(input, SK_TEXT("\0")).data;
+  http_proxy proxy;
+  if (http_parse_proxy(text, &proxy) != NULL) return false;
+  const char *at = strrchr(text, '@');
+  proxy.host[strcspn(proxy.host, "%")] = '\0';
+  FUZZ_CHECK(proxy.port > 0 && *proxy.host && strstr(at ? at : text, proxy.host) && !strpbrk(proxy.login, "\r\n"));
+  return true;
+}
+
+/* Two parts: the host, and the exceptions. */
+static bool no_proxy(sk_bytes input) {
+  const char *host = (const char *)fuzz_joined(fuzz_part(&input), SK_TEXT("\0")).data;
+  return http_bypasses_proxy((const char *)fuzz_joined(input, SK_TEXT("\0")).data, host, 7400);
 }
 
 static bool pem_key(sk_bytes input) {
@@ -181,6 +218,9 @@ const fuzz_target parser_targets[] = {
     {"refusal", refusal},
     {"headers", headers},
     {"http", http},
+    {"http-content", http_content},
+    {"proxy-address", proxy_address},
+    {"no-proxy", no_proxy},
     {"pem-key", pem_key},
     {"pem-list", pem_list},
     {NULL, NULL},
