@@ -168,7 +168,8 @@ typedef struct {
    * atomic: a power cut may leave any bytes in that slot. The state has the token's code until the join is complete.
    *
    * Returns the content of a slot, in place: mapped flash, or a copy in memory. Further bytes may follow the written
-   * ones. A slot that was never written is empty, or all 0xff. The bytes must stay until the same slot is written.
+   * ones. A slot that was never written is empty, all 0xff or all 0. The bytes must stay until the same slot is
+   * written.
    */
   sk_bytes (*read_slot)(void *context, unsigned slot);
   /*

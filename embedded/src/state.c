@@ -53,7 +53,13 @@ static const uint16_t strings[] = {
     FIELD(kept.newest.branch),
 };
 
-enum { HEADER_SIZE = 4 + 8 + 8 * SK_COUNT(numbers) + 4 * SK_COUNT(strings) };
+enum {
+  MAGIC_SIZE = 4,
+  NUMBER_SIZE = 8,
+  LENGTH_SIZE = 4,
+  CHECKSUM_SIZE = 32,
+  HEADER_SIZE = MAGIC_SIZE + NUMBER_SIZE * (1 + SK_COUNT(numbers)) + LENGTH_SIZE * SK_COUNT(strings)
+};
 
 static void *field(sk_state *state, size_t offset) { return (uint8_t *)state + offset; }
 
@@ -74,15 +80,16 @@ static uint64_t decode(const sk_port *port, unsigned slot, sk_state *state) {
   sk_reader rest = {content, &status};
   sk_reader header = {sk_take(&rest, HEADER_SIZE), &status};
   sk_require(&header, sk_skip(&header, MAGIC));
-  const uint64_t writes = sk_number(sk_take(&header, 8));
+  const uint64_t writes = sk_number(sk_take(&header, NUMBER_SIZE));
   *state = (sk_state){0};
-  for (size_t i = 0; i < SK_COUNT(numbers); i++) *(uint64_t *)field(state, numbers[i]) = sk_number(sk_take(&header, 8));
+  for (size_t i = 0; i < SK_COUNT(numbers); i++)
+    *(uint64_t *)field(state, numbers[i]) = sk_number(sk_take(&header, NUMBER_SIZE));
   for (size_t i = 0; i < SK_COUNT(strings); i++) {
     sk_reader in_bundle = {sk_from(state->bundle, (size_t)state->cross_offset), &status};
     sk_reader *source = is_in_bundle(state, strings[i]) ? &in_bundle : &rest;
-    *(sk_bytes *)field(state, strings[i]) = sk_take(source, (size_t)sk_number(sk_take(&header, 4)));
+    *(sk_bytes *)field(state, strings[i]) = sk_take(source, (size_t)sk_number(sk_take(&header, LENGTH_SIZE)));
   }
-  const sk_bytes hashed = sk_since(&rest, content), digest = sk_take(&rest, 32);
+  const sk_bytes hashed = sk_since(&rest, content), digest = sk_take(&rest, CHECKSUM_SIZE);
   return status == SK_OK && (writes + 1) % 2 == slot && sk_has_hash(port, hashed, digest) ? writes : 0;
 }
 
@@ -105,10 +112,11 @@ static sk_status adopt(sk_device *device, const sk_state *state, uint64_t writes
   return SK_OK;
 }
 
+/* An erase sets all bits of most flash, and clears all bits of some. */
 static bool is_blank(const sk_port *port, unsigned slot) {
   const sk_bytes content = port->read_slot(port->context, slot);
   for (size_t i = 0; i < content.size; i++) {
-    if (content.data[i] != 0xff) return false;
+    if (content.data[i] != (content.data[0] == 0 ? 0 : UINT8_MAX)) return false;
   }
   return true;
 }
@@ -129,16 +137,17 @@ sk_status sk_commit(sk_device *device, sk_state *next) {
   if (device->session.has_time) next->saved_at = sk_now(device);
   next->cross_offset = find_cross(next);
 
-  uint8_t memory[HEADER_SIZE], digest[32];
+  uint8_t memory[HEADER_SIZE], digest[CHECKSUM_SIZE];
   sk_writer header = SK_WRITER(memory);
   sk_bytes parts[SK_COUNT(strings) + 2] = {SK_ARRAY(memory)};
   size_t size = sizeof memory + sizeof digest;
   sk_put(&header, MAGIC);
-  sk_put_number(&header, writes, 8);
-  for (size_t i = 0; i < SK_COUNT(numbers); i++) sk_put_number(&header, *(uint64_t *)field(next, numbers[i]), 8);
+  sk_put_number(&header, writes, NUMBER_SIZE);
+  for (size_t i = 0; i < SK_COUNT(numbers); i++)
+    sk_put_number(&header, *(uint64_t *)field(next, numbers[i]), NUMBER_SIZE);
   for (size_t i = 0; i < SK_COUNT(strings); i++) {
     parts[i + 1] = *(sk_bytes *)field(next, strings[i]);
-    sk_put_number(&header, parts[i + 1].size, 4);
+    sk_put_number(&header, parts[i + 1].size, LENGTH_SIZE);
     if (is_in_bundle(next, strings[i])) parts[i + 1] = SK_NONE;
     size += parts[i + 1].size;
   }

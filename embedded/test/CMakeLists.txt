@@ -24,6 +24,14 @@ target_compile_options(swarmkeep-smallest-driver PRIVATE -O0)
 target_compile_definitions(swarmkeep-smallest-driver PRIVATE SK_WITH_CODES=0 SK_WITH_X509=0 SK_WITH_LISTS=0)
 set_target_properties(swarmkeep-smallest-driver PROPERTIES EXPORT_COMPILE_COMMANDS OFF)
 
+# The slots of the port for firmware, on this machine.
+add_executable(swarmkeep-flash EXCLUDE_FROM_ALL flash/kinds.c ../port/psa/flash_slots.c ../src/state.c ../src/bytes.c)
+swarmkeep_strict(swarmkeep-flash)
+target_include_directories(swarmkeep-flash PRIVATE ../port/psa)
+target_link_libraries(swarmkeep-flash PRIVATE swarmkeep_linux)
+target_compile_options(swarmkeep-flash PRIVATE ${sanitizers})
+target_link_options(swarmkeep-flash PRIVATE ${sanitizers})
+
 # libFuzzer needs Clang, whichever compiler builds the rest. This library only states the flags, also for clang-tidy.
 file(GLOB targets CONFIGURE_DEPENDS fuzz/*.c)
 add_library(fuzz-targets OBJECT EXCLUDE_FROM_ALL ${targets})

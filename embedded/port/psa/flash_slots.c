@@ -5,13 +5,14 @@
 
 sk_bytes sk_flash_read_slot(void *context, unsigned slot) {
   const sk_flash *flash = ((const sk_psa *)context)->flash;
-  return (sk_bytes){flash->slots[slot], flash->slot_size};
+  const size_t size = flash->programmed_size ? flash->programmed_size(flash->context, slot) : flash->slot_size;
+  return (sk_bytes){flash->slots[slot], size};
 }
 
 bool sk_flash_write_slot(void *context, unsigned slot, const sk_bytes *parts, size_t count) {
   const sk_flash *flash = ((const sk_psa *)context)->flash;
   /* Parts may lie in flash, which many controllers cannot read while they program. */
-  uint64_t aligned[SK_FLASH_BLOCK / 8];
+  uint64_t aligned[SK_FLASH_BLOCK / sizeof(uint64_t)];
   uint8_t *block = (uint8_t *)aligned;
   size_t offset = 0, filled = 0;
   if (!flash->erase(flash->context, slot)) return false;
@@ -24,6 +25,6 @@ bool sk_flash_write_slot(void *context, unsigned slot, const sk_bytes *parts, si
       filled = 0;
     }
   }
-  memset(block + filled, 0xff, SK_FLASH_BLOCK - filled);
+  memset(block + filled, UINT8_MAX, SK_FLASH_BLOCK - filled);
   return filled == 0 || flash->program(flash->context, slot, offset, block);
 }

@@ -10,7 +10,10 @@
 extern "C" {
 #endif
 
+/* For flash that programs only whole pages, define this as their size, a multiple of 8. It lies on the stack. */
+#ifndef SK_FLASH_BLOCK
 #define SK_FLASH_BLOCK 64
+#endif
 
 /* Two areas of flash that the processor can read in place. Each consists of whole sectors that nothing else uses,
  * and which the factory leaves erased. */
@@ -21,10 +24,15 @@ typedef struct {
   /* Both return when reading the slot shows the change. A reset may interrupt them, and leave any bytes in that slot.
    */
   void *context;
-  /* Sets a slot to 0xff. */
   bool (*erase)(void *context, unsigned slot);
   /* Programs a block from RAM that is aligned to 8 bytes. Blocks come in order, and each only once after an erase. */
   bool (*program)(void *context, unsigned slot, size_t offset, const uint8_t block[SK_FLASH_BLOCK]);
+  /*
+   * May be null if erased flash reads as all 0xff or all 0. Other flash needs it: encrypted flash, which reads as
+   * random bytes, and flash that faults on a read of an erased page. Returns the number of bytes before the slot's
+   * first erased block, by a raw read or the controller's blank check. The port reads no further.
+   */
+  size_t (*programmed_size)(void *context, unsigned slot);
 } sk_flash;
 
 typedef struct {
