@@ -16,6 +16,7 @@ import {
   writeAtomically,
 } from "./atomic-file.js";
 import { SwarmkeepError, fileError, systemCode } from "./errors.js";
+import { makeLinkedFolder } from "./linked-folder.js";
 import { type Lock, takeLock } from "./lock.js";
 import { completeResealed } from "./resealed.js";
 import { isDeviceVolume } from "./volumes.js";
@@ -51,7 +52,7 @@ export async function openDataFolder(
   isLocked?: (names: readonly string[]) => boolean,
 ): Promise<DataFolder> {
   const root = resolve(path);
-  await makeFolder(root);
+  await (role === "device" ? makeLinkedFolder(root) : makeFolder(root));
   const lock = await takeLock(root);
   try {
     await makePrivate(root, role);

@@ -1,8 +1,9 @@
 /** The output folders of `device run`: one, or one for each issuer. */
-import { realpathSync } from "node:fs";
+import { readlinkSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 
 import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { MOST_LINKS } from "../../base/runtime/linked-folder.js";
 import type { TlsFolderOptions } from "./tls-folder.js";
 
 export interface IssuerFolders extends Pick<TlsFolderOptions, "folder" | "issuer" | "custodyClient" | "onEvent"> {
@@ -35,12 +36,22 @@ export function checkIssuerFolders({ folder, issuer, p256Folder }: IssuerFolders
   });
 }
 
-/** Resolves the symbolic links in a path whose last parts may not exist yet. */
+/** Resolves the symbolic links in a path whose last parts, or their targets, may not exist yet. */
 export function realPath(given: string): string {
-  const path = resolve(given);
-  try {
-    return realpathSync.native(path);
-  } catch {
-    return dirname(path) === path ? path : join(realPath(dirname(path)), basename(path));
+  let links = 0;
+  function real(path: string): string {
+    try {
+      return realpathSync.native(path);
+    } catch {
+      if (dirname(path) === path) return path;
+    }
+    const parent = real(dirname(path));
+    const own = join(parent, basename(path));
+    try {
+      return ++links > MOST_LINKS ? own : real(resolve(parent, readlinkSync(own)));
+    } catch {
+      return own;
+    }
   }
+  return real(resolve(given));
 }

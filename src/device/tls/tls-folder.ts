@@ -28,7 +28,6 @@ import {
   PRIVATE_FILE,
   PUBLIC_FILE,
   PUBLIC_FOLDER,
-  makeFolder,
   readIfPresent,
   syncFolder,
   writeOutside,
@@ -37,6 +36,7 @@ import { accessOf, isKept } from "../../base/runtime/file-access.js";
 import { stampOf } from "../../base/runtime/file-stamp.js";
 import { type Clock, systemClock } from "../../base/runtime/clock.js";
 import { SwarmkeepError, fileError, isUnwritable } from "../../base/runtime/errors.js";
+import { makeLinkedFolder } from "../../base/runtime/linked-folder.js";
 import type { Agent } from "../agent.js";
 import type { SealedKeystore } from "../../ca/client/provisioning/keystore.js";
 import { eraseAtEnd, forgetTemporary } from "../../base/runtime/temporaries.js";
@@ -272,7 +272,7 @@ export async function writeMaterial(options: TlsFolderOptions, partial: PartialT
   const { chain, ca, crl, root } = material ?? partial;
   const key = material && keyPem(material);
   const texts = { "tls.key": key, "ca.crt": ca, "tls.crt": chain, "crl.pem": crl || undefined, "root.pem": root };
-  await makeFolder(folder, PUBLIC_FOLDER);
+  await makeLinkedFolder(folder, PUBLIC_FOLDER);
   const leaf = options.leaf === true ? leafPem(chain) : undefined;
   const tss2 = await options.tss2?.(options.keystore, chain, await readIfPresent(join(folder, "tls.tss2")));
   const changes = await changesOf(folder, { "tls.tss2": tss2, ...texts, "tls.leaf.crt": leaf }, forms, material);
