@@ -99,6 +99,8 @@ void options_print_help(void);
 typedef struct {
   const options *given;
   store store;
+  bool has_copy_of_state; /* --out has what the data folder lacks */
+  bool has_warned_of_state;
   sk_device *device;
   sk_bytes list;         /* on the heap; may be empty */
   bool is_list_outdated; /* it is of former keys, or older than the slots say, and only better than none */
@@ -116,6 +118,14 @@ int data_folder_open(data_folder **opened, const options *given);
 
 /* Creates or imports the key, if the folder has none. */
 int data_folder_provide_key(data_folder *it);
+
+/*
+ * `run` goes on from memory while the folder cannot be written. This tries again, and otherwise leaves a copy of the
+ * state in --out, so that the next process neither publishes older files nor renews again.
+ */
+void data_folder_save(data_folder *it);
+/* Does the same, and says what a restart would lose. */
+void data_folder_save_or_warn(data_folder *it);
 
 /* Takes over a list that the library has just accepted. A failed write is only a warning. */
 void data_folder_keep_list(data_folder *it, sk_bytes *list);

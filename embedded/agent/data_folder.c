@@ -1,5 +1,6 @@
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -14,21 +15,26 @@
 
 static int not_joined(const options *given) { return report("not-joined", "%s has no device", given->data); }
 
-static int open_folder(const options *given, int *folder) {
-  bool creates = given->command == COMMAND_KEY || given->command == COMMAND_JOIN;
-  *folder = creates ? folder_create(given->data, 0700) : open(given->data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (*folder < 0 && !creates && errno == ENOENT) return not_joined(given);
+/* Checks that an open folder is private, and locks it. */
+static int claim_folder(const options *given, int folder) {
   struct stat info;
-  if (*folder < 0 || fstat(*folder, &info) != 0) return report_file(given->data, NULL, creates ? "created" : "opened");
-  if (given->command == COMMAND_STATUS) return 0;
+  if (fstat(folder, &info) != 0) return report_file(given->data, NULL, "opened");
   if (info.st_mode & (S_IWGRP | S_IWOTH) || is_of_stranger(&info))
     return report("file-exposed", "another user can write to %s, and so choose whom the device trusts", given->data);
-  if (fstatat(*folder, KEY_NAME, &info, 0) == 0 && (info.st_mode & (S_IRWXG | S_IRWXO) || is_of_stranger(&info)))
+  if (fstatat(folder, KEY_NAME, &info, 0) == 0 && (info.st_mode & (S_IRWXG | S_IRWXO) || is_of_stranger(&info)))
     return report("file-exposed", "another user has access to %s/" KEY_NAME, given->data);
   /* The kernel holds this lock, so it costs no write and cannot outlast a crash. */
-  if (flock(*folder, LOCK_EX | LOCK_NB) == 0) return 0;
+  if (flock(folder, LOCK_EX | LOCK_NB) == 0) return 0;
   return errno == EWOULDBLOCK ? report("folder-locked", "%s is in use by another swarmkeep-lite", given->data)
                               : report_file(given->data, NULL, "locked");
+}
+
+static int open_folder(const options *given, int *folder) {
+  bool creates = given->command == COMMAND_KEY || given->command == COMMAND_JOIN;
+  *folder = creates ? folder_create(given->data, FOLDER_PRIVATE) : folder_open(given->data);
+  if (*folder < 0 && !creates && errno == ENOENT) return not_joined(given);
+  if (*folder < 0) return report_file(given->data, NULL, creates ? "created" : "opened");
+  return given->command == COMMAND_STATUS ? 0 : claim_folder(given, *folder);
 }
 
 /* Parses and releases the text of a key. */
@@ -56,7 +62,8 @@ static int open_device(data_folder *it) {
   if (needs_key && it->store.key.public_size == 0)
     return report("key-missing", "%s has a device, but not its " KEY_NAME, given->data);
   if (status == SK_WRONG_KEY) return report("key-changed", "%s/" KEY_NAME " is not the certified key", given->data);
-  if (status == SK_STATE_DAMAGED)
+  /* The library takes a slot of zeros for erased flash, but a file of zeros is a damaged one. */
+  if (status == SK_STATE_DAMAGED || (status == SK_OK && !needs_key && it->store.slots[1].size > 0))
     return report("state-damaged", "neither state.0 nor state.1 in %s has a state that this version reads",
                   given->data);
   return status == SK_OK ? 0 : report_problem(status, "");
@@ -78,6 +85,15 @@ static void recall_list(data_folder *it) {
   else if (!it->is_list_outdated) file_release(&it->list);
 }
 
+/* Only `run` can use a state that is not stored. The key and the token are on disk before anything is sent. */
+static void recall_unsaved(data_folder *it) {
+  it->store.may_stay_in_memory = true;
+  int out = folder_open(it->given->out);
+  if (out < 0) return;
+  store_recall_unsaved(&it->store, out);
+  close(out);
+}
+
 int data_folder_open(data_folder **opened, const options *given) {
   static data_folder it;
   *opened = &it;
@@ -86,6 +102,7 @@ int data_folder_open(data_folder **opened, const options *given) {
   int failure = open_folder(given, &folder);
   if (failure) return failure;
   if (!store_open(&it.store, folder)) return report_file(given->data, "state.*", "read");
+  if (given->command == COMMAND_RUN) recall_unsaved(&it);
   /* Even reading a key of P-256 needs random bytes, and without them it would seem damaged. */
   uint8_t sample = 0;
   if (!it.store.port.random(it.store.port.context, &sample, 1)) return report_problem(SK_PORT_FAILED, "");
@@ -105,6 +122,14 @@ static int choose_key(const options *given, private_key *key) {
   return take_key(key, &text) ? 0 : report("bad-key", "%s has no private key that the agent can use", given->key_file);
 }
 
+static bool write_key(const data_folder *it) {
+  uint8_t buffer[KEY_DER_LIMIT];
+  sk_bytes der = key_private_der(&it->store.key, buffer);
+  bool is_written = file_replace(it->store.folder, KEY_NAME, (file_content){"PRIVATE KEY", &der, 1});
+  sodium_memzero(buffer, sizeof buffer);
+  return is_written;
+}
+
 int data_folder_provide_key(data_folder *it) {
   const options *given = it->given;
   private_key *key = &it->store.key;
@@ -117,12 +142,65 @@ int data_folder_provide_key(data_folder *it) {
     return failure || is_same ? failure : report("key-exists", "%s already has another key", given->data);
   }
   int failure = choose_key(given, key);
-  if (failure) return failure;
-  uint8_t buffer[KEY_DER_LIMIT];
-  sk_bytes der = key_private_der(key, buffer);
-  bool is_written = file_replace(it->store.folder, KEY_NAME, (file_content){"PRIVATE KEY", &der, 1});
-  sodium_memzero(buffer, sizeof buffer);
-  return is_written ? 0 : report_file(given->data, KEY_NAME, "written");
+  return failure || write_key(it) ? failure : report_file(given->data, KEY_NAME, "written");
+}
+
+static bool lacks(int folder, const char *name) { return faccessat(folder, name, F_OK, 0) != 0 && errno == ENOENT; }
+
+static bool is_same_folder(int one, int other) {
+  struct stat first;
+  struct stat second;
+  return fstat(one, &first) == 0 && fstat(other, &second) == 0 && first.st_dev == second.st_dev &&
+         first.st_ino == second.st_ino;
+}
+
+/* Makes the folder again if it has vanished. One that has got a key meanwhile may be a new device's, and stays. */
+static bool restore_folder(data_folder *it) {
+  if (!lacks(it->store.folder, KEY_NAME)) return true;
+  it->store.is_unsaved[0] = it->store.slots[0].size > 0;
+  it->store.is_unsaved[1] = it->store.slots[1].size > 0;
+  memset(&it->stored_list, 0, sizeof it->stored_list);
+  int folder = folder_create(it->given->data, FOLDER_PRIVATE);
+  if (folder < 0) return false;
+  if (is_same_folder(folder, it->store.folder)) {
+    close(folder);
+  } else if (lacks(folder, KEY_NAME) && claim_folder(it->given, folder) == 0) {
+    close(it->store.folder);
+    it->store.folder = folder;
+  } else {
+    close(folder);
+    errno = EEXIST;
+    return false;
+  }
+  if (!write_key(it)) return false;
+  report_warning("data-restored", "%s had vanished, and gets the device's key and state again", it->given->data);
+  return true;
+}
+
+void data_folder_save(data_folder *it) {
+  bool previous = report_as_warnings(true);
+  if (restore_folder(it)) (void)store_save(&it->store);
+  else it->store.write_error = errno;
+  report_as_warnings(previous);
+  if (it->has_warned_of_state && store_is_saved(&it->store)) {
+    it->has_warned_of_state = false;
+    puts("the device's state is stored again");
+  }
+  int out = store_is_saved(&it->store) ? folder_open(it->given->out) : folder_create(it->given->out, FOLDER_PUBLIC);
+  it->has_copy_of_state = out >= 0 && !folder_is_planted(it->given->out) && store_copy_unsaved(&it->store, out);
+  if (out >= 0) close(out);
+}
+
+void data_folder_save_or_warn(data_folder *it) {
+  data_folder_save(it);
+  if (store_is_saved(&it->store)) return;
+  it->has_warned_of_state = true;
+  report_warning("storage-failed",
+                 "the device's state cannot be written to %s: %s. Renewals go on from memory, but %s%s%s loses the "
+                 "certificates, revocations and changes of the mesh since the last write",
+                 it->given->data, strerror(it->store.write_error),
+                 it->has_copy_of_state ? "a restart with " : "a restart", it->has_copy_of_state ? it->given->out : "",
+                 it->has_copy_of_state ? " emptied, as by a boot," : "");
 }
 
 void data_folder_keep_list(data_folder *it, sk_bytes *list) {

@@ -33,6 +33,8 @@ static void stop(int number) {
 static int run_hook(agent *it) {
   const options *given = it->data->given;
   int failure = hook_run(given->hook, given->out, tls_folder_names(it->changed).text);
+  /* A hook that gives the whole folder to a server has made the copy of the state unusable. */
+  if (!store_is_saved(&it->data->store)) data_folder_save(it->data);
   it->is_hook_due = failure != 0;
   if (!failure) it->changed = 0;
   uint64_t pause = it->hook_pause ? 2 * it->hook_pause : REPAIR_MILLISECONDS;
@@ -44,6 +46,7 @@ static int run_hook(agent *it) {
 /* Writes the files that have changed, and runs the hook. */
 static int publish(agent *it) {
   const options *given = it->data->given;
+  data_folder_save(it->data);
   sk_identity identity = data_folder_identity(it->data);
   if (!validity_has_x509(&identity)) return 0;
   tls_files written = 0;
@@ -79,6 +82,7 @@ static int run_once(agent *it) {
   sk_identity identity = data_folder_identity(it->data);
   warn_of_clock(it, &identity);
   if (identity.fleet_expects_twins) validity_warn_of_twins();
+  data_folder_save_or_warn(it->data);
   int failure = publish(it);
   if (failure) return failure;
   failure = validity_check(&identity, !it->data->given->has_no_crl);
@@ -109,6 +113,7 @@ static void check_and_wait(agent *it) {
     announce_changes(it);
   }
   (void)check_report(it->data, &current);
+  data_folder_save_or_warn(it->data);
   (void)publish(it);
   announce_changes(it);
   sk_identity identity = data_folder_identity(it->data);

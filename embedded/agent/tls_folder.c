@@ -1,6 +1,4 @@
 #include <fcntl.h>
-#include <libgen.h>
-#include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -97,16 +95,13 @@ static int replace(int folder, const options *given, const file_content contents
 
 /* Another user could have made the folder in a place like /tmp, to be given the key as the owner of tls.key. */
 static int open_folder(const char *path, int *folder) {
-  *folder = folder_create(path, 0755);
+  *folder = folder_create(path, FOLDER_PUBLIC);
   if (*folder < 0) return report_file(path, NULL, "created");
-  char copy[PATH_MAX];
-  (void)snprintf(copy, sizeof copy, "%s", path);
-  struct stat info;
-  struct stat parent;
-  if (fstat(*folder, &info) == 0 && !is_of_stranger(&info)) return 0;
-  if (stat(dirname(copy), &parent) == 0 && !(parent.st_mode & S_IWOTH)) return 0;
+  if (!folder_is_planted(path)) return 0;
   close(*folder);
-  return report("file-exposed", "%s belongs to another user, in a folder to which everybody can write", path);
+  return report("file-exposed",
+                "%s belongs to another user, or lies in a folder of theirs, in a place where everybody can write",
+                path);
 }
 
 static bool has_list(int folder) {

@@ -20,19 +20,6 @@ static bool closed(int file, bool result) {
   return result;
 }
 
-int folder_create(const char *path, mode_t mode) {
-  bool is_new = mkdir(path, mode) == 0;
-  if (!is_new && errno != EEXIST) return -1;
-  int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (folder < 0 || !is_new) return folder;
-  int parent = openat(folder, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (parent >= 0) closed(parent, fsync(parent) == 0);
-  (void)fchmod(folder, mode);
-  return folder;
-}
-
-bool is_of_stranger(const struct stat *info) { return info->st_uid != geteuid() && info->st_uid != 0; }
-
 /* Returns the number of bytes, which is less than `size` only at the end of the file, or -1. */
 static ssize_t read_fully(int file, uint8_t *out, size_t size) {
   size_t done = 0;
@@ -48,7 +35,10 @@ static ssize_t read_fully(int file, uint8_t *out, size_t size) {
 bool file_read(int folder, const char *name, size_t limit, sk_bytes *content) {
   *content = (sk_bytes){NULL, 0};
   int file = strcmp(name, "-") == 0 ? dup(STDIN_FILENO) : openat(folder, name, O_RDONLY | O_CLOEXEC);
-  if (file < 0) return false;
+  return file >= 0 && file_take(file, limit, content);
+}
+
+bool file_take(int file, size_t limit, sk_bytes *content) {
   struct stat info;
   /* The files of /proc state a size of 0. */
   bool is_shorter = fstat(file, &info) == 0 && S_ISREG(info.st_mode) && info.st_size > 0 && info.st_size < (off_t)limit;

@@ -51,6 +51,24 @@ bool key_from_pem(private_key *key, const char *text);
 sk_bytes key_private_der(const private_key *key, uint8_t out[KEY_DER_LIMIT]);
 sk_bytes key_public_der(const private_key *key, uint8_t out[KEY_DER_LIMIT]);
 
+/* ---- folders.c ---- */
+
+#define FOLDER_PRIVATE 0700
+#define FOLDER_PUBLIC 0755
+
+/* Returns -1 for a failure, and sets errno. */
+int folder_open(const char *path);
+/*
+ * Like folder_open, but creates what is missing: the folder with `mode`, its parents, and the targets of links that
+ * belong to this account or to root.
+ */
+int folder_create(const char *path, mode_t mode);
+
+/* Returns whether a file belongs neither to this process's account nor to root. */
+bool is_of_stranger(const struct stat *info);
+/* Returns whether the path or its links lead through a stranger's folder in a place where everybody can write. */
+bool folder_is_planted(const char *path);
+
 /* ---- files.c ---- */
 
 /*
@@ -73,14 +91,10 @@ typedef struct {
 #define FILE_PRIVATE ((file_access){0600, (uid_t) - 1, (gid_t) - 1})
 #define FILE_PUBLIC ((file_access){0644, (uid_t) - 1, (gid_t) - 1})
 
-/* Opens a folder, and creates it with `mode` if it is missing. Returns -1 for a failure. */
-int folder_create(const char *path, mode_t mode);
-
-/* Returns whether a file belongs neither to this process's account nor to root. */
-bool is_of_stranger(const struct stat *info);
-
 /* Reads a file onto the heap, with a zero byte after it. "-" is the standard input. EFBIG means more than `limit`. */
 bool file_read(int folder, const char *name, size_t limit, sk_bytes *content);
+/* Does the same with an open file, which it closes. */
+bool file_take(int file, size_t limit, sk_bytes *content);
 /* Erases and frees bytes on the heap. */
 void file_release(sk_bytes *content);
 
@@ -109,10 +123,27 @@ typedef struct {
   int folder;
   private_key key; /* set by the caller */
   sk_bytes slots[2];
-  int write_error; /* errno of the last failed write */
+  /* Set by the caller. A slot that cannot be written then stays in memory, and the library takes it for stored. */
+  bool may_stay_in_memory;
+  bool is_unsaved[2];
+  unsigned first_unsaved; /* the slot whose file is not in force */
+  int write_error;        /* errno of the last failed write */
 } store;
 
 /* Reads the slots of an open folder. The store must not move afterwards. Sets errno if it fails. */
 bool store_open(store *it, int folder);
+
+/* Returns whether the files have all that is in memory. */
+bool store_is_saved(const store *it);
+/* Writes the slots that are only in memory. Returns store_is_saved. */
+bool store_save(store *it);
+
+/*
+ * Copies the unsaved slots to private files in another folder, from which the next process recalls them. Removes the
+ * copies of saved slots.
+ */
+bool store_copy_unsaved(const store *it, int other_folder);
+/* Takes over those copies, if they belong to this account, and the slots' own files have not changed since. */
+void store_recall_unsaved(store *it, int other_folder);
 
 #endif
