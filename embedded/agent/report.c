@@ -75,6 +75,7 @@ static const remedy REFUSALS[] = {
     {"code-used", REFUSED,
      "The token was used for another key. If by a stranger, tell the registrar. Otherwise " NEW_TOKEN},
     {"wrong-code", REFUSED, "If the token has expired or was replaced, " NEW_TOKEN},
+    {"malformed", NETWORK, "A join by token needs validators of Swarmkeep 0.8.0 or later: have them upgraded first."},
     {"grace-over", REFUSED, "If this persists, the certificate expired too long ago: " NEW_TOKEN},
     {"generation-old", REFUSED, "If this persists, the validators cannot confirm its key: " NEW_TOKEN},
     {"revoked", REFUSED, ASK_REGISTRAR},

@@ -15,15 +15,21 @@ enum {
   KEY_ENROLMENT = 11,
   KEY_CERTIFICATE = 12,
   KEY_JOIN_METHOD = 13,
-  KEY_POSSESSION = 15,
   KEY_NAMES = 16,
-  KEY_TICKET = 19
+  KEY_TICKET = 19,
+  KEY_REQUEST_PROOF = 21
 };
 enum { KIND_JOIN = 1, KIND_RENEW = 2, JOIN_BY_KEY = 1 };
+/* The number of entries in every request, and of those that a join, a code and the X.509 form add. */
+enum { ENTRIES = 11, ENTRIES_OF_JOIN = 1, ENTRIES_OF_CODE = 2, ENTRIES_OF_X509 = 1 };
+enum { ANSWER_ITEMS = 7, ISSUER_NAME_LIMIT = 32 };
+enum { DIGEST_SIZE = 32, SIGNATURE_SIZE = 64, SEED_SIZE = 32, TICKET_SIZE = 16, BINDING_LIMIT = 64 };
+/* A serial, and the numbers from which it is derived. */
+enum { SERIAL_SIZE = 16, INDEX_SIZE = 8, PERIOD_SIZE = 8, K_SIZE = 4 };
 
 /* What a code yields (docs/protocol/agent.md, section 2). Only the seed is secret. */
 typedef struct {
-  uint8_t seed[32], public_key[32], ticket[32];
+  uint8_t seed[SEED_SIZE], public_key[SK_ED25519_KEY_SIZE], ticket[2 * TICKET_SIZE];
 } code_key;
 
 sk_bytes sk_own_key(const sk_port *port, sk_key key, uint8_t out[SK_COSE_KEY_LIMIT]) {
@@ -39,16 +45,16 @@ static sk_bytes key_of(const sk_applicant *applicant, uint8_t out[SK_COSE_KEY_LI
 }
 
 static bool derive(const sk_port *port, const sk_token *token, code_key *derived) {
-  static const uint8_t no_salt[32] = {0};
+  static const uint8_t no_salt[DIGEST_SIZE] = {0};
   if (!sk_takes_codes(port)) return false;
-  uint8_t secret[48] = {0};
+  uint8_t secret[SEED_SIZE + TICKET_SIZE] = {0};
   const sk_bytes mesh_id = token->pins.place.mesh_id;
   const bool is_derived =
       port->hkdf_sha256(token->code, mesh_id, SK_TEXT("swarmkeep/first-boot/v1"), secret, sizeof secret) &&
-      port->hkdf_sha256(SK_BYTES(secret, 32), SK_ARRAY(no_salt), SK_TEXT("swarmkeep/manifest-key/v1"), derived->seed,
-                        32) &&
+      port->hkdf_sha256(SK_BYTES(secret, SEED_SIZE), SK_ARRAY(no_salt), SK_TEXT("swarmkeep/manifest-key/v1"),
+                        derived->seed, SEED_SIZE) &&
       port->seed_public_key(derived->seed, derived->public_key);
-  sk_put_hex(&SK_WRITER(derived->ticket), SK_BYTES(secret + 32, 16));
+  sk_put_hex(&SK_WRITER(derived->ticket), SK_BYTES(secret + SEED_SIZE, TICKET_SIZE));
   sk_wipe(secret, sizeof secret);
   return is_derived;
 }
@@ -60,7 +66,7 @@ static sk_writer *entry(sk_writer *payload, int key) {
 }
 
 static void put_binding(const sk_port *port, sk_writer *payload, sk_bytes tls_pin) {
-  uint8_t memory[64], digest[32];
+  uint8_t memory[BINDING_LIMIT], digest[DIGEST_SIZE];
   sk_writer binding = SK_WRITER(memory);
   sk_cbor_put_head(&binding, CBOR_ARRAY, 2);
   sk_cbor_put_text(&binding, SK_TEXT("swarmkeep/small-device/v1"));
@@ -76,16 +82,17 @@ static void put_enrolment(sk_writer *payload, const sk_token *token, sk_bytes si
   sk_put(payload, token->after_key);
 }
 
-static bool put_possession(const sk_applicant *applicant, sk_writer *payload, sk_bytes own_key) {
+/* Ends the payload with the device key's signature over all of it, which is hashed with zeros in that place. */
+static sk_status put_request_proof(const sk_applicant *applicant, sk_writer *payload) {
   const sk_port *port = applicant->port;
-  uint8_t index[8], digest[32], signature[64];
-  sk_put_number(&SK_WRITER(index), applicant->token->index, sizeof index);
-  const sk_bytes parts[] = {SK_TEXT("swarmkeep/certified-key/v1"), applicant->trust->place.mesh_id, SK_ARRAY(index),
-                            own_key};
+  uint8_t digest[DIGEST_SIZE], zeros[SIGNATURE_SIZE] = {0};
+  sk_cbor_put_bytes(payload, SK_ARRAY(zeros));
+  if (payload->is_full) return SK_NO_ROOM;
+  const sk_bytes parts[] = {SK_TEXT("swarmkeep/request-proof/v1"), applicant->trust->place.mesh_id,
+                            sk_written(payload)};
   port->sha256(parts, SK_COUNT(parts), digest);
-  if (!port->sign(port->context, applicant->key, SK_ARRAY(digest), signature)) return false;
-  sk_cbor_put_bytes(payload, SK_ARRAY(signature));
-  return true;
+  uint8_t *signature = payload->data + payload->size - SIGNATURE_SIZE;
+  return port->sign(port->context, applicant->key, SK_ARRAY(digest), signature) ? SK_OK : SK_KEY_FAILED;
 }
 
 /* Copies a prefix into the free memory before the payload, and returns both together. */
@@ -98,7 +105,7 @@ static sk_bytes with_prefix(const sk_writer *prefix, const sk_writer *payload) {
 static sk_status sign(const sk_applicant *applicant, const code_key *code, int64_t alg, sk_writer *payload,
                       sk_bytes *request) {
   const sk_port *port = applicant->port;
-  uint8_t memory[SK_COSE_PREFIX_LIMIT], signature[64];
+  uint8_t memory[SK_COSE_PREFIX_LIMIT], signature[SIGNATURE_SIZE];
   sk_writer prefix = SK_WRITER(memory);
   sk_cose_put_prefix(&prefix, TYP_REQUEST, alg, applicant->trust->domain, payload->size);
   const sk_bytes message = with_prefix(&prefix, payload);
@@ -123,7 +130,9 @@ static sk_status encode(const sk_applicant *applicant, bool is_join, const code_
   const sk_bytes own_key = key_of(applicant, memory);
   if (own_key.size == 0) return SK_KEY_FAILED;
 
-  sk_cbor_put_head(payload, CBOR_MAP, 11U + (SK_WITH_X509 ? 1 : 0) + (is_join ? 1 : 0) + (code != NULL ? 2 : 0));
+  const unsigned further =
+      (SK_WITH_X509 ? ENTRIES_OF_X509 : 0U) + (is_join ? ENTRIES_OF_JOIN : 0U) + (code != NULL ? ENTRIES_OF_CODE : 0U);
+  sk_cbor_put_head(payload, CBOR_MAP, ENTRIES + further);
   sk_cbor_put_int(entry(payload, KEY_KIND), is_join ? KIND_JOIN : KIND_RENEW);
   sk_cbor_put_head(entry(payload, KEY_INDEX), CBOR_UINT, token->index);
   sk_cbor_put_head(entry(payload, KEY_PERIOD), CBOR_UINT, applicant->period);
@@ -140,9 +149,11 @@ static sk_status encode(const sk_applicant *applicant, bool is_join, const code_
   } else {
     sk_cbor_put_bytes(entry(payload, KEY_CERTIFICATE), applicant->compact);
   }
-  if (code != NULL && !put_possession(applicant, entry(payload, KEY_POSSESSION), own_key)) return SK_KEY_FAILED;
   if (SK_WITH_X509) sk_cbor_put_head(entry(payload, KEY_NAMES), CBOR_ARRAY, 0);
-  if (code != NULL) sk_cbor_put_text(entry(payload, KEY_TICKET), SK_ARRAY(code->ticket));
+  if (code != NULL) {
+    sk_cbor_put_text(entry(payload, KEY_TICKET), SK_ARRAY(code->ticket));
+    SK_TRY(put_request_proof(applicant, entry(payload, KEY_REQUEST_PROOF)));
+  }
 
   const bool is_p256 = code == NULL && own_key.size == SK_COSE_KEY_LIMIT;
   return sign(applicant, code, is_p256 ? COSE_ES256 : COSE_EDDSA, payload, request);
@@ -169,17 +180,17 @@ sk_status sk_request_encode(const sk_applicant *applicant, bool is_join, uint64_
 static bool is_requested(const sk_applicant *applicant, const sk_compact *compact, uint64_t period, uint64_t k) {
   const sk_token *token = applicant->token;
   const sk_claims *claims = &compact->claims;
-  uint8_t numbers[8 + 8 + 4], serial[32], key[SK_COSE_KEY_LIMIT];
+  uint8_t numbers[INDEX_SIZE + PERIOD_SIZE + K_SIZE], serial[DIGEST_SIZE], key[SK_COSE_KEY_LIMIT];
   sk_writer writer = SK_WRITER(numbers);
-  sk_put_number(&writer, token->index, 8);
-  sk_put_number(&writer, period, 8);
-  sk_put_number(&writer, k, 4);
+  sk_put_number(&writer, token->index, INDEX_SIZE);
+  sk_put_number(&writer, period, PERIOD_SIZE);
+  sk_put_number(&writer, k, K_SIZE);
   const sk_bytes parts[] = {SK_TEXT("swarmkeep/serial/v1"), applicant->trust->place.mesh_id, SK_ARRAY(numbers)};
   applicant->port->sha256(parts, SK_COUNT(parts), serial);
-  return k == (period == applicant->period ? applicant->k : 0) && sk_equal(compact->serial, SK_BYTES(serial, 16)) &&
-         sk_equal(compact->key, key_of(applicant, key)) && sk_equal(claims->scope, token->scope) &&
-         claims->index == token->index && claims->device_class == token->device_class &&
-         claims->expires - claims->not_before <= token->lifetime;
+  return k == (period == applicant->period ? applicant->k : 0) &&
+         sk_equal(compact->serial, SK_BYTES(serial, SERIAL_SIZE)) && sk_equal(compact->key, key_of(applicant, key)) &&
+         sk_equal(claims->scope, token->scope) && claims->index == token->index &&
+         claims->device_class == token->device_class && claims->expires - claims->not_before <= token->lifetime;
 }
 
 /* Keeps a replayed answer from turning the counter back. */
@@ -206,14 +217,14 @@ sk_status sk_issued_verify(const sk_applicant *applicant, sk_bytes encoded, uint
   const sk_trust *trust = applicant->trust;
   sk_status status = encoded.size <= SK_ISSUED_LIMIT ? SK_OK : SK_MALFORMED;
   sk_reader answer = {encoded, &status};
-  sk_cbor_array(&answer, 7, 7);
+  sk_cbor_array(&answer, ANSWER_ITEMS, ANSWER_ITEMS);
   issued->period = sk_cbor_uint(&answer);
   issued->k = sk_cbor_head(&answer, CBOR_UINT, 0, UINT32_MAX);
   issued->compact = sk_cbor_bytes(&answer, 1, SK_COMPACT_LIMIT);
   issued->leaf = sk_cbor_null(&answer) ? SK_NONE : sk_cbor_bytes(&answer, 1, SK_X509_LIMIT);
   /* Epoch, issuer and root sequence are hints. The device fetches the bundle after each certificate anyway. */
   sk_cbor_uint(&answer);
-  issued->expects_twins = sk_equal(sk_cbor_text(&answer, 0, 32), SK_TEXT("p256"));
+  issued->expects_twins = sk_equal(sk_cbor_text(&answer, 0, ISSUER_NAME_LIMIT), SK_TEXT("p256"));
   if (!sk_cbor_null(&answer)) sk_cbor_uint(&answer);
   SK_TRY(sk_end(&answer));
 

@@ -28,8 +28,8 @@ def certificate_request(kind, token, identity, key, trust, coordinator, not_befo
         if token.code:
             fields[19], signer = derive_from_code(token)
             fields[11][6:8] = 1, bytes(signer.verify_key)
-            subject = token.mesh_id + token.index.to_bytes(8, "big") + encode(own_key)
-            fields[15] = key.sign(sha256(b"swarmkeep/certified-key/v1" + subject).digest()).signature
+            subject = token.mesh_id + encode({**fields, 21: bytes(64)})
+            fields[21] = key.sign(sha256(b"swarmkeep/request-proof/v1" + subject).digest()).signature
     return sign1(REQUEST, encode(fields), trust.domain, signer)
 
 

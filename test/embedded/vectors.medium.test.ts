@@ -122,9 +122,7 @@ describe("the C library's verification", () => {
       );
       // ECDSA's signatures differ, and with the proof of possession also the signature that covers it.
       const comparable = (request: Uint8Array | undefined): string =>
-        one.algorithm === COSE_ALG.eddsa
-          ? hex(request)
-          : hex(request).replaceAll(/(?:0f5840.{128}(?=1080))|.{128}$/g, "");
+        one.algorithm === COSE_ALG.eddsa ? hex(request) : hex(request).replaceAll(/(?:155840.{128}5840)?.{128}$/g, "");
       expect(comparable(values[0]), one.name).to.equal(comparable(one.request));
       if (code === "accepted" && one.expect === code)
         expect(numbers.slice(1), one.name).to.deep.equal([one.nextPeriod, one.nextK]);

@@ -35,6 +35,7 @@ export const TAG = {
   serialSpent: "swarmkeep/serial-spent/v1",
   crlReport: "swarmkeep/crl-report/v1",
   certifiedKey: "swarmkeep/certified-key/v1",
+  requestProof: "swarmkeep/request-proof/v1",
   renewedKey: "swarmkeep/renewed-key/v1",
   preSharedKey: "swarmkeep/psk/v1",
   gatewayPreSharedKey: "swarmkeep/gateway-psk/v1",

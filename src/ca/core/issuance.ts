@@ -6,7 +6,14 @@
 import { authenticRecord } from "./attestation-record.js";
 import { type CertificateFields, certificatePayload, certificateToSign } from "./certificate.js";
 import { type RequestMemory, type RequestTrust, checkRequestWithCodes } from "./request-check.js";
-import { type EnrolRequest, REQUEST_KIND, type RequestedFields, type SignedRequest, decodeRequest } from "./request.js";
+import {
+  type EnrolRequest,
+  type IssuanceRequest,
+  REQUEST_KIND,
+  type RequestedFields,
+  type SignedRequest,
+  decodeRequest,
+} from "./request.js";
 import { encodeSignedObject } from "../../base/encoding/cose.js";
 import type { SignatureChecks } from "../../base/encoding/signatures.js";
 import { meshAuthority } from "./x509/x509-authority.js";
@@ -52,6 +59,8 @@ export interface PresentedCode {
   readonly batch: FirstBootProof;
   /** The request, as the code's key has signed it. */
   readonly request: Uint8Array;
+  /** Whether the request lacks `requestProof`, so that a thief of the code may have copied its proof of possession. */
+  readonly isUnbound?: boolean;
 }
 
 /** A certificate that may be signed. */
@@ -136,6 +145,7 @@ export function judgeDecodedRequest(
   if (request.kind === REQUEST_KIND.enrol) checkJoining(request, context, channel);
 
   const { certificate, renewed } = checkRequestWithCodes(signed, trust, checks, memory);
+  if (isUnboundJoin(request)) expectSerialLeft(request.k, context.device.policy.quota);
   if (renewed !== undefined) checkRenewal(renewed, context, trust.lateRenewalUntil?.(request.index));
   // `checkRequestWithCodes` has compared the scope with that of a first-boot code. Retired keys prove no scope.
   const isProven =
@@ -155,7 +165,12 @@ export function judgeDecodedRequest(
     fields: certificate,
     ...(request.kind === REQUEST_KIND.enrol &&
       request.ticket !== undefined && {
-        code: { ticket: request.ticket, batch: request.enrolment, request: encodeSignedObject(signed) },
+        code: {
+          ticket: request.ticket,
+          batch: request.enrolment,
+          request: encodeSignedObject(signed),
+          isUnbound: isUnboundJoin(request),
+        },
       }),
     ...(renewed !== undefined && { renewed }),
     ...(attestation !== undefined && { attestation }),
@@ -163,6 +178,21 @@ export function judgeDecodedRequest(
     message: certificateToSign(request.algorithm, trust.externalAad, payload),
     x509,
   };
+}
+
+function isUnboundJoin(request: IssuanceRequest): boolean {
+  return request.kind === REQUEST_KIND.enrol && request.ticket !== undefined && request.requestProof === undefined;
+}
+
+/** Keeps a period's last serial from a join whose proof may be a copy, so that the device can still renew. */
+function expectSerialLeft(k: number, quota: number): void {
+  if (k === 0 || k + 1 < quota) return;
+  throw refused(
+    "quota-exceeded",
+    `the last of a period's ${quota} certificates is not given for a code without a proof of this request (key 21)`,
+    "Update the agent to Swarmkeep 0.8.0 or later, or wait for the fleet's next period.",
+    { quota, k },
+  );
 }
 
 /** Checks the names and the profile that an agent requests, and returns the TBSCertificate. */
@@ -185,12 +215,13 @@ function x509ToSign(
 
 /** Checks the join method and its requirements. @throws SwarmkeepError `unknown-device` or `join-method` */
 function checkJoining(
-  { enrolment, joinMethod, csr }: EnrolRequest,
+  { enrolment, joinMethod, csr, requestProof }: EnrolRequest,
   context: IssuanceContext,
   channel: RequestChannel,
 ): void {
   checkEnrolment(enrolment, joinMethod, context);
-  if (joinMethod === JOIN_METHOD.csr && csr === undefined) {
+  // A PKCS#10 request only proves possession here, which `requestProof` does too.
+  if (joinMethod === JOIN_METHOD.csr && (csr ?? requestProof) === undefined) {
     throw refused("join-method", "this join method requires a certificate request", "Add the PKCS#10 request.");
   }
   const byPreSharedKey = joinMethod === JOIN_METHOD.preSharedKey;

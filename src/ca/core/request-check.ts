@@ -20,6 +20,8 @@ import {
   REQUEST_KIND,
   type SignedRequest,
   certifiedKeyProof,
+  requestAsSent,
+  requestProofToSign,
   requestedCertificate,
 } from "./request.js";
 import { isSameKey } from "../../base/encoding/same-key.js";
@@ -87,7 +89,7 @@ export function checkRequestWithCodes(
     const expected = renewed === undefined ? "manifest key" : "renewed certificate's key";
     throw new Refusal("bad-signature", `the request is not signed by the ${expected} for this mesh`);
   }
-  checkCertifiedKey(request, signer, trust.meshId, checks);
+  checkCertifiedKey(signed, signer, trust.meshId, checks);
   const { meshId, generation } = trust;
   return { certificate: requestedCertificate(request, { meshId, generation, deviceClass }), signer, renewed };
 }
@@ -121,25 +123,32 @@ function checkSubject(
 
 /**
  * A certified key that did not sign the request needs its own proof; otherwise a device could have another party's key
- * certified as its own. A CSR names no device, so anyone who has a copy of one can use it as that proof.
+ * certified as its own. A CSR names no device, so anyone who has a copy of one can use it as that proof. Key
+ * 15 names the device, and only key 21 names the request.
  */
 function checkCertifiedKey(
-  { key, index, csr, keyProof }: IssuanceRequest,
+  signed: SignedRequest,
   signer: DeviceKey,
   meshId: Uint8Array,
   checks: SignatureChecks,
 ): void {
+  const { key, index, csr, keyProof, requestProof } = signed.request;
   if (csr !== undefined && !isSameKey(verifyCertificateRequest(csr, checks.device).key, key)) {
     throw malformed("request.csr", "does not contain the key to certify");
   }
-  if (keyProof !== undefined) {
-    if (!verifyByDevice(key, certifiedKeyProof(meshId, index, key), keyProof, checks.device)) {
-      throw new Refusal("bad-signature", "the proof of the certified key (key 15) is not a valid signature");
-    }
-  } else if (csr === undefined && !isSameKey(key, signer)) {
+  if (keyProof && !verifyByDevice(key, certifiedKeyProof(meshId, index, key), keyProof, checks.device)) {
+    throw new Refusal("bad-signature", "the proof of the certified key (key 15) is not a valid signature");
+  }
+  if (
+    requestProof &&
+    !verifyByDevice(key, requestProofToSign(meshId, requestAsSent(signed)), requestProof, checks.device)
+  ) {
+    throw new Refusal("bad-signature", "the certified key has not signed this request (key 21)");
+  }
+  if ((csr ?? keyProof ?? requestProof) === undefined && !isSameKey(key, signer)) {
     throw malformed(
       "request",
-      "needs a proof of the key to certify (key 14 or 15), since another key signs the request",
+      "needs a proof of the key to certify (key 14, 15 or 21), since another key signs the request",
     );
   }
 }

@@ -43,6 +43,7 @@ import { isDnsName } from "../../base/encoding/x509/x509-names.js";
 import { isCommonName } from "./x509/subject.js";
 
 const U32 = 0xffff_ffff;
+const PROOF_LENGTH = 64;
 /** Maximum length of a path: 53 levels, one for each bit of an index. */
 export const MAXIMUM_PATH_LENGTH = 53 * 32;
 export const REQUEST_LIMITS: CborLimits = { maximumLength: 8_192, maximumDepth: 3 };
@@ -71,6 +72,11 @@ export interface RequestedFields {
   readonly csr: Uint8Array | undefined;
   /** Alternative to `csr`: the certified key's signature over `certifiedKeyProof`, 64 bytes. */
   readonly keyProof: Uint8Array | undefined;
+  /**
+   * Alternative to both: the certified key's signature over this whole request, 64 bytes, so that a copy serves no other
+   * request (docs/protocol/certificates.md, section 3). Agents send it, and neither of the others, with a first-boot code.
+   */
+  readonly requestProof?: Uint8Array | undefined;
   /**
    * Set if an X.509 certificate with the same fields is requested too: its additional DNS names, strictly ascending
    * (docs/protocol/certificates.md, section 2.3).
@@ -135,6 +141,7 @@ const KEY = {
   commonName: 18,
   ticket: 19,
   profileHash: 20,
+  requestProof: 21,
 } as const;
 
 const readEnrolmentFields = tuple({
@@ -181,7 +188,7 @@ const readFields = map({
   certificate: optional(KEY.certificate, bytes(1, MAXIMUM_CERTIFICATE_LENGTH)),
   joinMethod: optional(KEY.joinMethod, oneOf(...Object.values(JOIN_METHOD))),
   csr: optional(KEY.csr, bytes(1, MAXIMUM_CSR_LENGTH)),
-  keyProof: optional(KEY.keyProof, bytes(64)),
+  keyProof: optional(KEY.keyProof, bytes(PROOF_LENGTH)),
   x509Names: optional(
     KEY.x509Names,
     list(
@@ -196,15 +203,19 @@ const readFields = map({
     text("32 hexadecimal digits", (ticket) => /^[0-9a-f]{32}$/.test(ticket)),
   ),
   profileHash: optional(KEY.profileHash, bytes(32)),
+  requestProof: optional(KEY.requestProof, bytes(PROOF_LENGTH)),
   attestation: optional(KEY.attestation, bytes(1, MAXIMUM_RECORD_LENGTH)),
 });
 
 const readRequest: Reader<IssuanceRequest> = (value, field) => {
-  const { kind, enrolment, certificate, joinMethod, commonName, profileHash, ticket, ...others } = readFields(
-    value,
-    field,
-  );
-  const rest = { ...others, ...(commonName !== undefined && { commonName }), ...(profileHash && { profileHash }) };
+  const { kind, enrolment, certificate, joinMethod, commonName, profileHash, requestProof, ticket, ...others } =
+    readFields(value, field);
+  const rest = {
+    ...others,
+    ...(commonName !== undefined && { commonName }),
+    ...(profileHash && { profileHash }),
+    ...(requestProof && { requestProof }),
+  };
   if (rest.notBefore >= rest.expires) {
     throw malformed(`${field}.expires`, `${when(rest.expires)} is not after notBefore, ${when(rest.notBefore)}`);
   }
@@ -260,6 +271,7 @@ export function encodeRequestPayload(request: IssuanceRequest): Uint8Array {
     [KEY.commonName, request.commonName],
     [KEY.ticket, kind === REQUEST_KIND.enrol ? request.ticket : undefined],
     [KEY.profileHash, request.profileHash],
+    [KEY.requestProof, request.requestProof],
   ];
   return encodeCbor(new Map(fields.filter((field): field is [number, CborValue] => field[1] !== undefined)));
 }
@@ -291,11 +303,12 @@ export function signRequest(
 export function decodeRequest(encoded: Uint8Array): SignedRequest {
   const algorithms = [COSE_ALG.eddsa, COSE_ALG.es256];
   const object = decodeSignedObject(encoded, "request", COSE_TYP.issuanceRequest, algorithms, REQUEST_LIMITS);
-  return { ...object, request: readRequest(decodeCbor(object.payload, "request", REQUEST_LIMITS), "request") };
+  return { ...object, request: requestAsSent(object) };
 }
 
 /**
- * The 32 bytes that the certified key signs, as a message, to prove its possession.
+ * The 32 bytes that the certified key signs, as a message, to prove its possession. The signature is valid in any
+ * request of that device.
  * @example
  * ```ts
  * certifiedKeyProof(meshId, 256, device.key).length; // => 32
@@ -303,6 +316,17 @@ export function decodeRequest(encoded: Uint8Array): SignedRequest {
  */
 export function certifiedKeyProof(meshId: Uint8Array, index: number, key: DeviceKey): Uint8Array {
   return sha256(concatBytes(utf8ToBytes(TAG.certifiedKey), meshId, toBytes(index, 8), encodeCbor(coseKey(key))));
+}
+
+/** Returns the 32 bytes that `requestProof` signs. They cover the payload, with zeros in the place of that proof. */
+export function requestProofToSign(meshId: Uint8Array, request: IssuanceRequest): Uint8Array {
+  const payload = encodeRequestPayload({ ...request, requestProof: new Uint8Array(PROOF_LENGTH) });
+  return sha256(concatBytes(utf8ToBytes(TAG.requestProof), meshId, payload));
+}
+
+/** Returns the request that the device has signed. In `signed.request`, signers may have completed its terms. */
+export function requestAsSent({ payload }: Pick<SignedRequest, "payload">): IssuanceRequest {
+  return readRequest(decodeCbor(payload, "request", REQUEST_LIMITS), "request");
 }
 
 /**

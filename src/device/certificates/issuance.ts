@@ -17,6 +17,7 @@ import {
   type IssuanceRequest,
   REQUEST_KIND,
   certifiedKeyProof,
+  requestProofToSign,
   requestedCertificate,
   signRequest,
 } from "../../ca/core/request.js";
@@ -29,6 +30,7 @@ import { deviceCertificateToSign, splitNames, verifyDeviceCertificate } from "..
 import { equalBytes } from "../../base/crypto/bytes.js";
 import { coseStatementDigest } from "../../committee/core/evidence.js";
 import { GatherError } from "../../committee/core/gather.js";
+import { type Feature, askVersions, membersOutdated } from "../../committee/core/member-version.js";
 import { type Clock, seconds } from "../../base/runtime/clock.js";
 import { COSE_ALG, type GroupAlgorithm, JOIN_METHOD } from "../../base/statements/cose.js";
 import type { DeviceIdentity } from "../../ca/client/provisioning/identity.js";
@@ -128,6 +130,9 @@ interface Issued {
  */
 const X509_NOT_OFFERED = "x509-not-offered";
 
+/** There is no fallback to a proof that earlier members accept, since a thief of the code could reuse that. */
+const REQUEST_PROOF: Feature = { purpose: "to enrol this agent with a token or code", since: "0.8.0" };
+
 /**
  * Repeats the request until there is a certificate, stores it in both forms, and returns the compact one.
  * @throws SwarmkeepError of kind `refused` with the validators' reason, or `too-few-validators`; the signal's reason
@@ -154,17 +159,18 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
    * the member.
    */
   let keyFailure: unknown;
-  const signer: DeviceIdentity = {
-    key: options.signer.key,
+  const watched = (identity: DeviceIdentity): DeviceIdentity => ({
+    key: identity.key,
     async sign(message) {
       try {
-        return await options.signer.sign(message);
+        return await identity.sign(message);
       } catch (error) {
         keyFailure = error;
         throw error;
       }
     },
-  };
+  });
+  const keys = { signer: watched(options.signer), certified: watched(options.certified) };
   let postponed: PostponedX509 | undefined;
   let hasAged = false;
   let isDirect = options.kind !== "renew";
@@ -180,7 +186,7 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
     signal?.throwIfAborted();
     await store.savePendingRequest(request);
     try {
-      const { certificate, x509, withNewCommittee } = await ask(context, { ...options, signer }, request, sign);
+      const { certificate, x509, withNewCommittee } = await ask(context, { ...options, ...keys }, request, sign);
       verifyCertificate(certificate, mesh.trust, seconds(clock), checks);
       if (x509 !== undefined) verifyDeviceCertificate(x509, mesh.trust, seconds(clock), checks.device);
       await context.onIssued?.(request.key);
@@ -220,6 +226,8 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
         continue;
       }
       if (verdict.next === "give-up") {
+        if (options.ticket !== undefined && verdict.error.code === "malformed")
+          throw (await outdatedMembers(mesh, signal)) ?? verdict.error;
         const isUncertified = verdict.error.details["uncertified"] !== undefined;
         const canDoWithout =
           (isUncertified || verdict.error.code === X509_NOT_OFFERED) && options.x509.want === "wanted";
@@ -251,6 +259,15 @@ async function repeatRequest(context: IssuanceContext, options: IssuanceOptions)
     }
     if (request !== begun && !isFresh(context, request)) request = freshTimes(context, options, request);
   }
+}
+
+/** Returns the error that names the members which do not know `requestProof`, if there are any. */
+async function outdatedMembers(mesh: Mesh, signal: AbortSignal | undefined): Promise<Error | undefined> {
+  const versions = await askVersions({
+    members: mesh.committee.members,
+    client: (member) => ({ request: (request) => mesh.request(member, { ...request, ...(signal && { signal }) }) }),
+  });
+  return membersOutdated(REQUEST_PROOF, versions);
 }
 
 /** Takes a new committee from the coordinator that has reported it, or else from other members. */
@@ -345,7 +362,7 @@ async function ask(
   const { store, mesh } = context;
   const { meshId, enrolment } = store.provisioning;
   const { externalAad, generation } = mesh.trust;
-  const { signer, signal } = options;
+  const { signer, certified, ticket, signal } = options;
   const unbound = await requestOf(context, options, pending);
   const renewed: Certificate | undefined =
     options.current === undefined ? undefined : decodeCertificate(options.current);
@@ -363,10 +380,15 @@ async function ask(
       meshAuthority(mesh.trust),
       options.profile,
     );
+  async function body(channelBinding: Uint8Array): Promise<Uint8Array> {
+    const request = { ...unbound, channelBinding };
+    const requestProof = ticket === undefined ? undefined : await certified.sign(requestProofToSign(meshId, request));
+    return signRequest({ ...request, requestProof }, signer, externalAad);
+  }
   const signatures = await sign({
     compact: { algorithm, message, digest: coseStatementDigest(message) },
     x509: tbs && { message: tbs, digest: coseStatementDigest(tbs) },
-    body: (channelBinding) => signRequest({ ...unbound, channelBinding }, signer, externalAad),
+    body,
     as: options.kind === "renew" ? "itself" : "anyone",
     signal,
   });
@@ -377,22 +399,23 @@ async function ask(
   };
 }
 
-/** The request without the channel binding, which differs for each connection. */
+/** The request without the channel binding and `requestProof`, which differ for each connection. */
 async function requestOf(
   { store }: IssuanceContext,
   options: IssuanceOptions,
   pending: PendingRequest,
 ): Promise<IssuanceRequest> {
   const { meshId, index, enrolment } = store.provisioning;
-  const { signer, certified, attestation } = options;
+  const { signer, certified, attestation, ticket } = options;
   // Create the PKCS#10 request that the join method needs, since nobody supplies one when a device enrols again
   // unattended.
   const needsCsr = options.kind === "enrol" && options.joinMethod === "csr" && attestation === undefined;
   const ownCsr = () =>
     makeCertificateRequest({ commonName: String(index), key: certified.key }, (tbs) => certified.sign(tbs));
-  const csr = options.csr ?? (needsCsr ? await ownCsr() : undefined);
+  // With a code, the agent sends no proof that is valid in another request: a thief of the code could reuse it.
+  const csr = ticket === undefined ? (options.csr ?? (needsCsr ? await ownCsr() : undefined)) : undefined;
   const { period, k, notBefore, expires, scope, algorithm, key, x509Names } = pending;
-  const needsProof = csr === undefined && !isSameKey(signer.key, certified.key);
+  const needsProof = ticket === undefined && csr === undefined && !isSameKey(signer.key, certified.key);
   const keyProof = needsProof ? await certified.sign(certifiedKeyProof(meshId, index, key)) : undefined;
   const channelBinding = new Uint8Array(32);
   // A device with a pre-shared key keeps that join method, because its fleet may require the key in addition to
@@ -416,7 +439,6 @@ async function requestOf(
     profileHash: x509Names && options.profile && profileHash(options.profile),
     attestation,
   };
-  const { ticket } = options;
   const byCode = ticket !== undefined && { ticket, enrolment: { ...enrolment, key: signer.key } };
   return options.current === undefined
     ? { kind: REQUEST_KIND.enrol, ...fields, enrolment, joinMethod, ...byCode }

@@ -18,8 +18,8 @@ export interface FirstBootOptions extends UseRecords, Pick<IssueOptions, "replic
 export function firstBootCodes(options: FirstBootOptions): NonNullable<IssueOptions["codes"]> {
   const { codes, firstBootBatches, uses, codeUses, signedUses, replication, nowSeconds } = options;
 
-  /** Returns the code, unless it is known to be used for another key. @throws SwarmkeepError `code-used` */
-  function openCode(ticket: string, fields: CertificateFields, now: number): OpenCode {
+  /** Returns the code, unless it is known to be used by another party. @throws SwarmkeepError `code-used` */
+  function openCode(ticket: string, fields: CertificateFields, isUnbound: boolean, now: number): OpenCode {
     const [code, identity] = [codes.find(fields.index, ticket, now), hashOfKey(fields.key)];
     if (code === undefined || uses.isUsed(code.codeHash, identity, now)) throw codeUsed(fields.index);
     // A signed use for another key overrules this member's own: in a smaller committee, the members that a thief has
@@ -27,23 +27,24 @@ export function firstBootCodes(options: FirstBootOptions): NonNullable<IssueOpti
     const isSpent = hasSignedUses(code)
       ? signedUses.hasOtherKey(code, identity)
       : uses.find(code.codeHash, now) === undefined && codeUses.isSpent({ code, identity, fields });
-    if (isSpent) throw codeUsed(fields.index);
+    // A device that binds its proofs sends no others. A thief may have one, from a CSR or from an earlier request.
+    if (isSpent || (isUnbound && signedUses.isBound(code))) throw codeUsed(fields.index);
     return code;
   }
 
   return {
     find: (index, ticket) => codes.find(index, ticket, nowSeconds()),
-    async expectOpen(ticket, { index, key }, batch) {
+    async expectOpen(ticket, { index, key }, batch, isUnbound = false) {
       await replication.expectReady();
       firstBootBatches.expectCodeAllowed(index, batch);
       const now = nowSeconds();
-      openCode(ticket, { index, key, notBefore: now } as CertificateFields, now);
+      openCode(ticket, { index, key, notBefore: now } as CertificateFields, isUnbound, now);
     },
-    async spend({ ticket, batch, request }, fields) {
+    async spend({ ticket, batch, request, isUnbound = false }, fields) {
       await replication.expectReady();
       firstBootBatches.expectCodeAllowed(fields.index, batch);
       const now = nowSeconds();
-      const [code, identity] = [openCode(ticket, fields, now), hashOfKey(fields.key)];
+      const [code, identity] = [openCode(ticket, fields, isUnbound, now), hashOfKey(fields.key)];
       if (!(await uses.use(code.codeHash, identity, code.expiry, now))) throw codeUsed(fields.index);
       await (hasSignedUses(code) ? signedUses.record(request) : codeUses.record({ code, identity, fields }));
     },

@@ -81,8 +81,16 @@ export class SignedUses {
 
   /** Returns whether a code is known to have signed for another key. @param identity SHA-256 of a key */
   hasOtherKey(code: OpenCode, identity: Uint8Array): boolean {
-    const uses = keysOf(keyOfCode(code)).flatMap((key) => this.store.find(key) ?? []);
-    return uses.some(({ record }) => !equalBytes(record.identity, identity));
+    return this.#usesOf(code).some((use) => !equalBytes(use.identity, identity));
+  }
+
+  /** Returns whether a code was first used with a proof of possession that is bound to its request. */
+  isBound(code: OpenCode): boolean {
+    return this.#usesOf(code).some(({ signed }) => signed.request.requestProof !== undefined);
+  }
+
+  #usesOf(code: OpenCode): DecodedUse[] {
+    return keysOf(keyOfCode(code)).flatMap((key) => this.store.find(key)?.record ?? []);
   }
 
   /** Stores a request as the use of its code, before this member sends its share. */

@@ -10,6 +10,11 @@ import { generateDeviceKey } from "../../../src/ca/client/provisioning/identity.
 import { type JoinToken, decodeJoinToken, encodeJoinToken } from "../../../src/ca/client/provisioning/join-token.js";
 import { DEVICE_KDF } from "../../../src/ca/client/provisioning/keystore.js";
 import { CA_PATH } from "../../../src/ca/core/paths.js";
+import { type IssuanceRequest, decodeRequest } from "../../../src/ca/core/request.js";
+import { PATH } from "../../../src/committee/core/api.js";
+import { versionHeaders } from "../../../src/committee/core/member-version.js";
+import { malformed } from "../../../src/base/encoding/refusal.js";
+import { makeCertificateRequest } from "../../../src/ca/core/x509/csr-proofs.js";
 import { TRANSITION_SECONDS } from "../../../src/base/statements/cose.js";
 import { joinDevice } from "../../../src/device/joining/join.js";
 import { type JoinSteps, joinWith } from "../../../src/device/joining/join-steps.js";
@@ -102,6 +107,57 @@ describe("a device with a join token", () => {
     await joined(token);
     await writeFile(file, await pending!);
     expect((await joined(token)).isChanged).to.equal(false);
+  });
+
+  /** Returns the list to which the members add each request for a certificate. */
+  function seenRequests(): IssuanceRequest[] {
+    const seen: IssuanceRequest[] = [];
+    for (const one of mesh.validators)
+      one.onCall = ({ path, body }) => void (path.startsWith(CA_PATH.issue) && seen.push(decodeRequest(body).request));
+    return seen;
+  }
+
+  function expectOnlyBoundProofs(seen: readonly IssuanceRequest[]): void {
+    expect(seen).to.have.length.of.at.least(3);
+    for (const { csr, keyProof, requestProof } of seen)
+      expect([csr, keyProof, requestProof?.length]).to.deep.equal([undefined, undefined, 64]);
+  }
+
+  it("an agent with a code sends no proof of possession that another request could reuse", async () => {
+    const seen = seenRequests();
+    await joined(tokenWithCode(mesh));
+    expectOnlyBoundProofs(seen);
+  });
+
+  it("an agent with a code keeps a given CSR from the members", async () => {
+    for (const one of mesh.validators.slice(2)) one.misbehaviour = "cuts-off";
+    await expectFailure(joined(tokenWithCode(mesh)), "too-few-validators");
+    for (const one of mesh.validators) one.misbehaviour = undefined;
+    const [seen, { agent, keystore }] = [seenRequests(), await open()];
+    const { identity } = keystore;
+    const csr = await makeCertificateRequest({ commonName: "257", key: identity.key }, (tbs) => identity.sign(tbs));
+    await agent.enrol({ csr }).finally(() => agent.close());
+    expectOnlyBoundProofs(seen);
+  });
+
+  it("an agent with a code names the members of 0.7.0, sends them no weaker proof, and joins once one is upgraded", async () => {
+    const [token, seen] = [tokenWithCode(mesh), seenRequests()];
+    const old = new Set([3, 4]);
+    for (const one of mesh.validators) {
+      const handle = one.handle.bind(one);
+      one.handle = (call) => {
+        const version = old.has(one.seat) ? "0.7.0" : "0.8.0";
+        if (call.path === PATH.status) return { body: new Uint8Array(), headers: versionHeaders(version) };
+        if (!old.has(one.seat) || !call.path.startsWith(CA_PATH.issue)) return handle(call);
+        one.onCall(call);
+        throw malformed("request", 'has the unknown key "21"');
+      };
+    }
+    const { message } = await expectFailure(joined(token), "members-outdated");
+    expect(message).to.match(/0\.8\.0 or later .*: seat 3 at \S+ runs 0\.7\.0, seat 4 at \S+ runs 0\.7\.0$/);
+    old.delete(3);
+    await joined(token);
+    expectOnlyBoundProofs(seen);
   });
 
   it("keeps its key when it repeats a join whose answers were lost", async () => {

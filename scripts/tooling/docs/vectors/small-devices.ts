@@ -40,17 +40,16 @@ interface State {
   readonly groupAlgorithm: number;
 }
 
+/** Returns the entries that identify the device. The proof of possession is still zero. */
 function proofOf({ device, certificate: stored, hasCode }: State): Entries {
   if (stored !== null) return [[12, stored]];
   const listed = [11, enrolmentOf(keyOf(device), DEVICE.index)] as const;
   if (!hasCode) return [listed, [13, 1]];
-  const key = encodeCbor(coseKey(keyOf(device)));
-  const possession = concatBytes(utf8ToBytes("swarmkeep/certified-key/v1"), MESH.meshId, toBytes(DEVICE.index, 8), key);
   return [
     [11, OF_BATCH.with(6, 1).with(7, CODE_KEY.publicKey)],
     [13, 1],
-    [15, device.sign(sha256(possession))],
     [19, TICKET],
+    [21, new Uint8Array(64)],
   ];
 }
 
@@ -70,7 +69,9 @@ function requestOf(state: State): Uint8Array {
     [16, []],
     ...proofOf(state),
   );
-  return sign1(COSE_TYP.issuanceRequest, encodeCbor(payload), isJoin && state.hasCode ? CODE_KEY : state.device);
+  if (!isJoin || !state.hasCode) return sign1(COSE_TYP.issuanceRequest, encodeCbor(payload), state.device);
+  const possession = sha256(concatBytes(utf8ToBytes("swarmkeep/request-proof/v1"), MESH.meshId, encodeCbor(payload)));
+  return sign1(COSE_TYP.issuanceRequest, encodeCbor(mapOf(...payload, [21, state.device.sign(possession)])), CODE_KEY);
 }
 
 /** Returns the fields of a case that describe the device, and the request that follows from them. */

@@ -44,6 +44,7 @@ export interface IssueOptions
       ticket: string,
       fields: Pick<ApprovedRequest["fields"], "index" | "key">,
       batch?: FirstBootProof,
+      isUnbound?: boolean,
     ): Promise<void>;
     /** Binds a code to the certified key, durably. @throws SwarmkeepError `code-used`, `not-first-boot` */
     spend(code: PresentedCode, fields: ApprovedRequest["fields"]): Promise<void>;
@@ -82,7 +83,8 @@ export async function issue(
   );
   const { order } = judged;
   const { index } = order.serial;
-  expectToken(devices.take(String(index)), `for device ${index}`);
+  await expectCodeOpen(options, order);
+  expectToken(devices.take(laneOf(order)), `for device ${index}`);
   return queue.run({ index, signal }, async () => {
     const claim = await prepareClaim(options, judged);
     if (order.code !== undefined) await options.codes?.spend(order.code, order.fields);
@@ -92,6 +94,16 @@ export async function issue(
     if (signingStatus.inOffice().signer !== signer) throw notInOffice();
     return sign(signer, order, sessions);
   });
+}
+
+/** Refuses a thief of a used code before it takes from the device's rate limit. @throws the errors of `expectOpen` */
+export async function expectCodeOpen({ codes }: IssueOptions, { code, fields }: ApprovedRequest): Promise<void> {
+  if (code !== undefined) await codes?.expectOpen(code.ticket, fields, code.batch, code.isUnbound);
+}
+
+/** Names the rate limit of a request. Joins that a thief of the code could have made must not hold up renewals. */
+export function laneOf({ code, serial }: ApprovedRequest): string {
+  return code?.isUnbound === true ? `code ${serial.index}` : String(serial.index);
 }
 
 export interface JudgedAgentRequest extends JudgedCertificate {

@@ -26,7 +26,7 @@ import {
 } from "../../../committee/node/published.js";
 import type { ApprovedRequest } from "../../core/issuance.js";
 import { CA_PATH } from "../../core/paths.js";
-import type { JudgedAgentRequest } from "./agent-requests.js";
+import { type JudgedAgentRequest, laneOf } from "./agent-requests.js";
 import { FORM } from "./issued-store.js";
 import type { IssuingOptions } from "./issuing.js";
 import { prepareSignature } from "./pipeline.js";
@@ -50,7 +50,12 @@ export async function prepareForms(
 ): Promise<PreparedForms> {
   const { order } = judged;
   const blsMessage = order.algorithm === COSE_ALG.bls ? order.message : undefined;
-  const prepared = await prepareSignature(options, { ...judged, message: order.message, blsMessage }, coordinator);
+  const prepared = await prepareSignature(
+    options,
+    { ...judged, message: order.message, blsMessage },
+    coordinator,
+    laneOf(order),
+  );
   return { ...prepared, order };
 }
 

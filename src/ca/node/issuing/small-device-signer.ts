@@ -16,7 +16,7 @@ import { type ChosenTerms, completedRequest } from "../../core/small-device-term
 import { certificateOf } from "../../record/entries.js";
 import { fingerprintOf } from "../record/certificate-log.js";
 import { unlessRefused } from "../record/requesters.js";
-import { type JudgedAgentRequest, judgedOf, judgingState } from "./agent-requests.js";
+import { type JudgedAgentRequest, expectCodeOpen, judgedOf, judgingState } from "./agent-requests.js";
 import { isRefusal } from "./collecting.js";
 import { withPatience } from "./impatient-peers.js";
 import { recordPending } from "./inheritance.js";
@@ -52,7 +52,7 @@ export interface SmallDeviceRequest {
 
 /**
  * Verifies a request, whose own start time has to be current.
- * @throws the errors of `completedRequest` and `judgeDecodedRequest`
+ * @throws the errors of `completedRequest`, `judgeDecodedRequest` and `expectCodeOpen`
  */
 export async function judgeSmallDevice(
   options: SmallDeviceOptions,
@@ -85,6 +85,7 @@ export async function judgeSmallDevice(
     await options.learnNames(request.index);
     return judgeFresh();
   });
+  await expectCodeOpen(options, fresh.order);
   return { fresh, settings, earlier: (notBefore) => judge({ period: fresh.serial.period, notBefore }, true) };
 }
 
@@ -115,7 +116,6 @@ export async function prepareSmallDevice(
 ): Promise<PreparedForms> {
   const { inheritance, codes } = options;
   const { serial, code, fields } = judged.order;
-  if (code !== undefined) await codes?.expectOpen(code.ticket, fields, code.batch);
   await inheritance.learn(serial);
   // More than f members have reported an inherited claim, so an honest one has checked its start time.
   const lateRepeat = judged.lateRepeat && !isClaimed(options, judged) ? judged.lateRepeat : undefined;

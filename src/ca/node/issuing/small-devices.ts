@@ -27,7 +27,7 @@ import {
 } from "../../core/small-device.js";
 import { signedBySwarm } from "../../core/x509/x509-authority.js";
 import { unlessRefused } from "../record/requesters.js";
-import { type JudgedAgentRequest, judgingState, noteRefusal } from "./agent-requests.js";
+import { type JudgedAgentRequest, judgingState, laneOf, noteRefusal } from "./agent-requests.js";
 import { isRefusal, isUntimely, refusalsIn, reliableError } from "./collecting.js";
 import { withPatience } from "./impatient-peers.js";
 import { SIGNING_MILLISECONDS, collectForms } from "./relaying.js";
@@ -80,7 +80,7 @@ export function smallDeviceRoute(options: SmallDeviceOptions): CalledRoute {
         const { index, period, k } = request.fresh.serial;
         // Anybody on the wire can send the request again. Such a replay must not take the turns of the device's fleet.
         const isRepeat = issued.nextSerial(index, period) > k;
-        expectToken(devices.take(`queue ${index}`), `for device ${index}`);
+        expectToken(devices.take(`queue ${laneOf(request.fresh.order)}`), `for device ${index}`);
         const collection = { options, signing, body, request, conflicts };
         const forms = await queue.run({ index, isRepeat, signal }, () => coordinate(collection));
         conflicts.delete(index);

@@ -12,7 +12,7 @@ import {
   type EnrolRequest,
   type IssuanceRequest,
   REQUEST_KIND,
-  certifiedKeyProof,
+  requestProofToSign,
   signRequest,
 } from "../../../../src/ca/core/request.js";
 import {
@@ -41,7 +41,10 @@ export class SmallDevice {
     [this.#mesh, this.#holder, this.#code] = [mesh, holder, code];
   }
 
-  /** Returns the request for a coordinator, with the current time as its start. */
+  /**
+   * Returns the request for a coordinator, with the current time as its start.
+   * @param changes with a `csr` or `keyProof`, a join by code has no `requestProof`
+   */
   async request(seat: number, changes: Partial<EnrolRequest> = {}, signer?: Holder): Promise<Uint8Array> {
     const [{ world }, holder, { certificate }] = [this.#mesh, this.#holder, this];
     const { key } = holder;
@@ -67,8 +70,9 @@ export class SmallDevice {
     const join = { ...fields, kind: REQUEST_KIND.enrol, joinMethod: JOIN_METHOD.identityKey, enrolment };
     if (this.#code === undefined) return sign(join, holder);
     const { ticket, signer: codeKey } = proofOfCode(meshId, this.#code);
-    const keyProof = holder.sign(certifiedKeyProof(meshId, BASE, key));
-    return sign({ ...join, ticket, keyProof, enrolment: { ...enrolment, key: codeKey.key } }, codeKey);
+    const byCode = { ...join, ticket, enrolment: { ...enrolment, key: codeKey.key }, ...changes };
+    if (byCode.csr ?? byCode.keyProof) return sign(byCode, codeKey);
+    return sign({ ...byCode, requestProof: holder.sign(requestProofToSign(meshId, byCode)) }, codeKey);
   }
 
   /** Returns a verified answer, and stores nothing, as if the answer were withheld. @throws the member's refusal */

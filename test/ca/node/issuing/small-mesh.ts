@@ -13,6 +13,7 @@ import { JOIN_METHOD } from "../../../../src/base/statements/cose.js";
 import { SwarmkeepError } from "../../../../src/base/statements/errors.js";
 import { firstKeptPeriod } from "../../../../src/ca/core/issuance-rules.js";
 import { agentIssuing } from "../../../../src/ca/node/device-routes.js";
+import { issue } from "../../../../src/ca/node/issuing/agent-requests.js";
 import { relayedRoutes, relayedTopics } from "../../../../src/ca/node/issuing/coordinating.js";
 import { IssuedStore } from "../../../../src/ca/node/issuing/issued-store.js";
 import { signedRoute } from "../../../../src/ca/node/issuing/late-repeats.js";
@@ -61,6 +62,8 @@ export interface Member {
   readonly signing: FrostSigning;
   /** Calls a route. Errors are encoded and decoded as in HTTP. */
   call(path: string, body: Uint8Array, caller?: Caller): Promise<Uint8Array>;
+  /** Answers a request on the direct route, over a connection with this channel binding. */
+  issue(body: Uint8Array, binding: Uint8Array): Promise<Uint8Array>;
   close(): Promise<void>;
 }
 
@@ -205,6 +208,7 @@ export class SmallMesh {
           throw error instanceof SwarmkeepError ? decodeError(statusOf(error), undefined, encodeError(error)) : error;
         }
       },
+      issue: (body, binding) => issue(options, body, { binding, device: undefined }),
       async close() {
         for (const part of [est, issued, folder]) await part.close();
       },
