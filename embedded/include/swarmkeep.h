@@ -239,7 +239,7 @@ typedef struct {
   const char *path;    /* with its query */
   sk_bytes body;       /* GET if it is empty, and otherwise POST with "content-type: application/cbor" */
   size_t answer_limit; /* a longer body is invalid: stop reading it, and report the status 0 */
-  uint32_t timeout_ms; /* for the whole exchange; for a list, for each pause in it */
+  uint32_t timeout_ms; /* for the whole exchange; for a list, for each pause, with ten minutes in all */
   /*
    * The answer is a revocation list in DER, which the library verifies in place and does not store. If sk_answer
    * returns SK_OK, it is the newest list, and the caller keeps it. A list has about 40 bytes for each entry. A

@@ -154,7 +154,6 @@ typedef struct {
   uint64_t resumes_ms;
   unsigned answers;  /* valid ones in this round */
   unsigned failures; /* rounds in a row */
-  unsigned retry_after;
   /* The failure of most servers, and one of them. `lead` is its margin in a majority vote. */
   sk_status problem;
   uint8_t server, lead;
@@ -183,6 +182,9 @@ typedef struct {
   uint32_t spent_seats; /* a bit for each position that has signed `serial-spent` */
   uint64_t spent_periods[SK_SEAT_LIMIT];
 
+  uint64_t silent;                             /* a bit for each server that has not answered since the last sleep */
+  uint16_t waits[(SK_SEAT_LIMIT - 1) / 3 + 1]; /* the longest Retry-After of this round, for the largest f + 1 */
+
   /* The open request. */
   bool is_open;
   unsigned task, server;
@@ -208,8 +210,8 @@ struct sk_device {
 
   sk_session session;
   uint64_t now_ms;
-  unsigned next_server;
-  sk_head list; /* the last one that the caller has got or shown */
+  unsigned turns[TASK_COUNT]; /* modulo the number of members, where each task's round begins */
+  sk_head list;               /* the last one that the caller has got or shown */
   uint64_t list_entries;
   uint8_t identity_hash[32];
 

@@ -1,8 +1,16 @@
 /*
  * Headers and refusals, which anybody on the wire can forge (docs/protocol/small-devices.md, section 4). They only make
- * a task due earlier, and no more often than a growing pause allows. This file commits nothing.
+ * a task due earlier, and no more often than a pause allows. This file commits nothing.
  */
 #include "device.h"
+
+enum { KEY_CODE = 1, KEY_MESSAGE = 2, KEY_ADVICE = 3, KEY_DETAILS = 4 };
+enum {
+  DETAILS_LIMIT = 16,
+  SIGNATURE_SIZE = 96,
+  DIGITS_LIMIT = 16,
+  CROSS_MARK_SIZE = 8 /* the end of a cross-certificate, which a header has in hexadecimal */
+};
 
 static bool is_code(sk_bytes text) {
   for (size_t i = 0; i < text.size; i++) {
@@ -15,19 +23,20 @@ sk_refusal sk_refusal_decode(sk_bytes body) {
   sk_refusal refusal = {0};
   sk_status status = body.size <= SK_REFUSAL_LIMIT ? SK_OK : SK_MALFORMED;
   sk_reader error = {body, &status};
-  sk_cbor_head(&error, CBOR_MAP, 1, 4);
-  sk_cbor_expect(&error, 1);
+  sk_cbor_head(&error, CBOR_MAP, 1, KEY_DETAILS);
+  sk_cbor_expect(&error, KEY_CODE);
   const sk_bytes code = sk_cbor_text(&error, 1, SK_CODE_LIMIT);
   if (is_code(code)) refusal.code = code;
-  if (sk_cbor_has_key(&error, 2)) sk_cbor_text(&error, 0, SK_REFUSAL_LIMIT); /* message */
-  if (sk_cbor_has_key(&error, 3)) sk_cbor_text(&error, 0, SK_REFUSAL_LIMIT); /* advice */
-  if (!sk_cbor_has_key(&error, 4)) return refusal;
+  if (sk_cbor_has_key(&error, KEY_MESSAGE)) sk_cbor_text(&error, 0, SK_REFUSAL_LIMIT);
+  if (sk_cbor_has_key(&error, KEY_ADVICE)) sk_cbor_text(&error, 0, SK_REFUSAL_LIMIT);
+  if (!sk_cbor_has_key(&error, KEY_DETAILS)) return refusal;
 
   /* Reading ends at a detail that is neither a number, a text nor bytes. */
-  for (uint64_t left = sk_cbor_head(&error, CBOR_MAP, 0, 16); left > 0; left--) {
+  for (uint64_t left = sk_cbor_head(&error, CBOR_MAP, 0, DETAILS_LIMIT); left > 0; left--) {
     const sk_bytes name = sk_cbor_text(&error, 0, SK_REFUSAL_LIMIT);
     if (sk_equal(name, SK_TEXT("period"))) refusal.period = sk_cbor_uint(&error);
-    else if (sk_equal(name, SK_TEXT("signature"))) refusal.signature = sk_cbor_bytes(&error, 96, 96);
+    else if (sk_equal(name, SK_TEXT("signature")))
+      refusal.signature = sk_cbor_bytes(&error, SIGNATURE_SIZE, SIGNATURE_SIZE);
     else if (sk_cbor_is(&error, CBOR_UINT)) sk_cbor_uint(&error);
     else if (sk_cbor_is(&error, CBOR_BYTES)) sk_cbor_bytes(&error, 0, SK_REFUSAL_LIMIT);
     else sk_cbor_text(&error, 0, SK_REFUSAL_LIMIT);
@@ -53,7 +62,7 @@ sk_bytes sk_header(sk_bytes headers, sk_bytes name) {
 uint64_t sk_header_number(sk_bytes headers, sk_bytes name) {
   const sk_bytes value = sk_header(headers, name);
   uint64_t number = 0;
-  for (size_t i = 0; i < value.size && i < 16 && sk_is_digit(value.data[i]); i++) {
+  for (size_t i = 0; i < value.size && i < DIGITS_LIMIT && sk_is_digit(value.data[i]); i++) {
     number = 10 * number + (uint64_t)(value.data[i] - '0');
   }
   return number;
@@ -65,10 +74,10 @@ void sk_want_bundle(sk_device *device) {
 }
 
 static bool has_news(const sk_trust *trust, sk_bytes headers) {
-  uint8_t memory[18];
+  uint8_t memory[sizeof "0x" - 1 + CROSS_MARK_SIZE + CROSS_MARK_SIZE];
   sk_writer own_cross = SK_WRITER(memory);
   sk_put(&own_cross, SK_TEXT("0x"));
-  sk_put_hex(&own_cross, sk_from(trust->last_cross, trust->last_cross.size - 8));
+  sk_put_hex(&own_cross, sk_from(trust->last_cross, trust->last_cross.size - CROSS_MARK_SIZE));
   const sk_bytes cross = sk_header(headers, SK_TEXT("swarmkeep-cross:"));
   return (cross.size > 0 && !sk_equal(cross, sk_written(&own_cross))) ||
          sk_header_number(headers, SK_TEXT("swarmkeep-roots:")) > trust->roots.sequence;
@@ -88,6 +97,8 @@ static bool suggests_wrong_time(sk_status result, sk_bytes code) {
 
 void sk_follow_hints(sk_device *device, const sk_response *response, sk_status result) {
   sk_session *session = &device->session;
+  /* Otherwise a member could have the time and the bundle make each other due for ever. */
+  if (session->task == TASK_TIME) return;
   const sk_bytes code = result == SK_REFUSED ? sk_refusal_decode(response->body).code : SK_NONE;
   if (suggests_wrong_time(result, code)) {
     session->time_due_ms = sk_min(session->time_due_ms, session->time_hints_from_ms);

@@ -1,14 +1,18 @@
 /*
- * Chooses the next request: the first task that is due and not pausing, and a server that it has not asked in this
- * round. The servers are the members of the committee list, followed by the token's addresses.
+ * Chooses the next request: the task whose round has begun, or else the first that is due and not pausing, and a server
+ * that it has not asked in this round. The servers are the members of the committee list, followed by the token's
+ * addresses. No answer interrupts a round, or moves its sender forward (docs/protocol/small-devices.md, section 4).
  */
 #include "device.h"
 
 enum {
+  HTTP_OK = 200,
   TIMEOUT_MS = 10000,
   FIRST_PAUSE_SECONDS = 4,
   LONGEST_PAUSE_SECONDS = 900,
   LISTED_PAUSE_SECONDS = 3600, /* a revoked device would otherwise load the mesh for ever */
+  PAUSE_DOUBLINGS = 10,
+  PAUSE_SPREAD_PERCENT = 50,
   RETRY_AFTER_LIMIT = 300
 };
 
@@ -55,20 +59,21 @@ static bool address(sk_device *device, unsigned server, sk_action *action) {
   return true;
 }
 
-/* Addresses the action to a server that the task has not tried. Members come first, beginning at `next_server`. */
+/* Addresses the action to a server that the task has not tried. Members come first, beginning at the task's turn. */
 static bool choose_server(sk_device *device, unsigned task, sk_action *action) {
-  sk_progress *progress = &device->session.progress[task];
+  sk_session *session = &device->session;
+  sk_progress *progress = &session->progress[task];
   const unsigned members = device->trust.committee.size, others = device->token.address_count;
-  for (unsigned step = 0; step < members + (tasks[task]->is_for_members ? 0 : others); step++) {
-    const unsigned turn = device->next_server + step;
-    const unsigned server = step < members ? turn % members : members + turn % others;
-    if ((progress->tried >> server & 1) != 0) continue;
-    progress->tried |= UINT64_C(1) << server;
-    if (!address(device, server, action)) continue;
-    device->session.server = server;
-    /* The other tasks begin with this server too, so that one that is down delays only the first. */
-    if (step < members) device->next_server = server;
-    return true;
+  const unsigned count = members + (tasks[task]->is_for_members ? 0 : others);
+  /* Silent servers wait for the second pass, so that one that is down delays only one task. */
+  for (unsigned step = 0; step < 2 * count; step++) {
+    const unsigned turn = device->turns[task] + step % count;
+    const unsigned server = step % count < members ? turn % members : members + turn % others;
+    const uint64_t bit = UINT64_C(1) << server;
+    if (((progress->tried | (step < count ? session->silent : 0)) & bit) != 0) continue;
+    progress->tried |= bit;
+    session->server = server;
+    if (address(device, server, action)) return true;
   }
   return false;
 }
@@ -95,6 +100,17 @@ static void note_failure(sk_progress *progress, unsigned server, sk_status probl
   }
 }
 
+/* Keeps the longest waits of the round in order. That at position f is no longer than an honest member's. */
+static void note_wait(sk_session *session, sk_bytes headers) {
+  uint16_t wait = (uint16_t)sk_min(sk_header_number(headers, SK_TEXT("retry-after:")), RETRY_AFTER_LIMIT);
+  for (size_t i = 0; i < SK_COUNT(session->waits); i++) {
+    const uint16_t kept = session->waits[i];
+    if (kept >= wait) continue;
+    session->waits[i] = wait;
+    wait = kept;
+  }
+}
+
 static sk_bytes code_of_status(unsigned status, sk_writer text) {
   sk_put(&text, SK_TEXT("http-"));
   sk_put_decimal(&text, status);
@@ -105,14 +121,16 @@ static void end_round(sk_device *device, unsigned task) {
   sk_progress *progress = &device->session.progress[task];
   note_failure(progress, 0, SK_UNREACHABLE, SK_NONE);
   if (tasks[task]->give_up != NULL) tasks[task]->give_up(device);
-  if (progress->problem != SK_REFUSED && !tasks[task]->is_optional) sk_want_bundle(device);
+  /* Refusals have given their own hints, except those of the time. */
+  if ((progress->problem != SK_REFUSED || task == TASK_TIME) && !tasks[task]->is_optional) sk_want_bundle(device);
   const bool is_listed = task == TASK_CERTIFICATE && device->state.standing == SK_STANDING_LISTED;
-  const uint64_t pause = sk_min((uint64_t)FIRST_PAUSE_SECONDS << sk_min(progress->failures, 10),
+  const uint64_t pause = sk_min((uint64_t)FIRST_PAUSE_SECONDS << sk_min(progress->failures, PAUSE_DOUBLINGS),
                                 is_listed ? LISTED_PAUSE_SECONDS : LONGEST_PAUSE_SECONDS);
-  progress->resumes_ms = sk_ms_after(device, pause, 50) + UINT64_C(1000) * progress->retry_after;
+  const uint32_t wait_ms = UINT32_C(1000) * device->session.waits[device->trust.committee.faults];
+  progress->resumes_ms = sk_ms_after(device, pause, PAUSE_SPREAD_PERCENT) + wait_ms;
   progress->failures++;
   progress->tried = 0;
-  progress->answers = progress->retry_after = 0;
+  progress->answers = 0;
 }
 
 /* Makes the action the task's next request. Returns false if its round is over. */
@@ -122,7 +140,13 @@ static bool send_next(sk_device *device, unsigned task, sk_action *action) {
   if (progress->tried == 0) {
     progress->problem = SK_OK;
     progress->lead = 0;
+    memset(session->waits, 0, sizeof session->waits);
+    /* Of any f + 1 rounds of a task in a row, one begins at an honest member. */
+    device->turns[task]++;
   }
+  /* A coordinator can spoil a serial, and can add rounds to shift a rotation. So each one is drawn. */
+  if (task == TASK_CERTIFICATE)
+    (void)device->port->random(device->port->context, (uint8_t *)&device->turns[task], sizeof *device->turns);
   sk_action request = {
       .kind = SK_SEND,
       .path = device->path,
@@ -149,13 +173,19 @@ static bool send_next(sk_device *device, unsigned task, sk_action *action) {
 
 /* Sends a request for the first task that is ready. Otherwise sets the end and the problem of the sleep. */
 static void choose_action(sk_device *device, sk_action *action) {
-  for (unsigned task = 0; task < TASK_COUNT; task++) {
-    sk_progress *progress = &device->session.progress[task];
+  sk_session *session = &device->session;
+  /* Hints wait for the end of the round, or a member could keep a request from the others until it is too old. */
+  const bool is_in_round =
+      session->progress[session->task].tried != 0 && due_ms(device, session->task) <= device->now_ms;
+  for (unsigned task = is_in_round ? session->task : 0; task < TASK_COUNT; task++) {
+    sk_progress *progress = &session->progress[task];
     uint64_t ready_ms = due_ms(device, task);
     if (ready_ms <= device->now_ms) {
       ready_ms = sk_max(progress->resumes_ms, tasks[task]->held_until == NULL ? 0 : tasks[task]->held_until(device));
-      if (ready_ms <= device->now_ms) {
-        if (send_next(device, task, action)) return;
+      const bool is_ready = ready_ms <= device->now_ms;
+      if (is_ready && send_next(device, task, action)) return;
+      /* A hold ends the round too, so that the next request is not left to the members that remain. */
+      if (is_ready || is_in_round) {
         end_round(device, task);
         *action = (sk_action){.kind = SK_WORK, .refusal = ""};
         return;
@@ -169,8 +199,7 @@ static void choose_action(sk_device *device, sk_action *action) {
     action->until_ms = sk_min(action->until_ms, ready_ms);
   }
   if (action->problem == SK_OK) action->problem = device->unsaved;
-  /* Each check begins at another member, so that none can withhold news for long. */
-  device->next_server++;
+  session->silent = 0;
 }
 
 /* Stores that the transition period is over, so that a restart without the time does not trust the previous keys again.
@@ -209,16 +238,17 @@ sk_status sk_answer(sk_device *device, uint64_t now_ms, const sk_response *respo
   sk_status result = SK_UNREACHABLE;
   sk_refusal refusal = {0};
   uint8_t memory[SK_CODE_LIMIT];
-  if (response->status == 200) {
+  if (response->status == HTTP_OK) {
     result = task->take(device, response->body);
     session->is_open = result == SK_AGAIN;
     if (session->is_open) return SK_AGAIN;
-  } else if (response->status != 0) {
+  } else if (response->status == 0) {
+    session->silent |= UINT64_C(1) << session->server;
+  } else {
     result = SK_REFUSED;
     refusal = sk_refusal_decode(response->body);
     if (refusal.code.size == 0) refusal.code = code_of_status(response->status, SK_WRITER(memory));
-    const uint64_t retry_after = sk_header_number(response->headers, SK_TEXT("retry-after:"));
-    progress->retry_after = (unsigned)sk_min(retry_after, RETRY_AFTER_LIMIT);
+    note_wait(session, response->headers);
     if (task->refused != NULL && task->refused(device, &refusal)) progress->tried = 0;
   }
   if (result == SK_OK) progress->answers++;

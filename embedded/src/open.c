@@ -35,9 +35,7 @@ sk_status sk_open(sk_device **opened, const sk_port *port, const sk_options *opt
   device->options = *options;
   device->buffer = (sk_writer){(uint8_t *)(device + 1), work_size - sizeof *device, 0, false};
   /* A fleet that starts at one time must not ask one member. */
-  uint8_t first_server;
-  if (!port->random(port->context, &first_server, 1)) return SK_PORT_FAILED;
-  device->next_server = first_server;
+  if (!port->random(port->context, (uint8_t *)device->turns, sizeof device->turns)) return SK_PORT_FAILED;
   SK_TRY(sk_load(device));
   if (device->state.compact.size > 0) SK_TRY(check_key(device, (sk_key)device->state.key, SK_NONE));
   *opened = device;

@@ -4,6 +4,7 @@
 enum {
   SENT_SECONDS = 50,   /* for which one nbf is sent */
   APART_SECONDS = 120, /* between two nbf for one serial, so that a relay never holds two valid requests */
+  TIMEOUT_MS = 15000,  /* a coordinator needs up to 10 s, and three that stall must leave time for a fourth */
   LAST_SECONDS = 300 - SK_SKEW_SECONDS /* members leave out a name whose grant ends within 300 s */
 };
 
@@ -155,6 +156,6 @@ const sk_task sk_certificate_task = {
     .held_until = held_until,
     .path = "/v1/certificate",
     .answer_limit = SK_ISSUED_LIMIT,
-    .timeout_ms = 15000,
+    .timeout_ms = TIMEOUT_MS,
     .is_for_members = true,
 };

@@ -6,7 +6,10 @@ enum {
   LONGEST_HINT_PAUSE_SECONDS = 600,
   TIME_SECONDS = 12 * 3600, /* a clock may drift by 400 ppm */
   TIME_HINT_PAUSE_SECONDS = 60,
-  AHEAD_SECONDS = 600
+  AHEAD_SECONDS = 600,
+  HINT_PAUSE_DOUBLINGS = 10,
+  SPREAD_PERCENT = 10,
+  BUNDLE_TIMEOUT_MS = 30000
 };
 
 /* ---- The bundle ---- */
@@ -103,7 +106,7 @@ static sk_status keep_bundle(sk_device *device, const sk_trust *trust, uint64_t 
   /* Positions now name other members, who may know what the previous ones did not. */
   memset(session->progress, 0, sizeof session->progress);
   session->times = (sk_times){0};
-  session->spent_seats = 0;
+  session->silent = session->spent_seats = 0;
   session->lacks_room = false;
   if (has_new_keys) session->standing_due_ms = session->list_due_ms = 0;
   return SK_OK;
@@ -126,8 +129,8 @@ static sk_status bundle_take(sk_device *device, sk_bytes body) {
   if (!has_news && session->progress[TASK_BUNDLE].answers < device->trust.committee.faults) return SK_OK;
 
   const bool is_certified = device->trust.certified == device->trust.group.generation;
-  session->bundle_due_ms = sk_ms_after(device, is_certified ? SK_DAY_SECONDS : UNCERTIFIED_SECONDS, 10);
-  session->fruitless_bundles = has_news ? 0 : (unsigned)sk_min(session->fruitless_bundles + 1, 10);
+  session->bundle_due_ms = sk_ms_after(device, is_certified ? SK_DAY_SECONDS : UNCERTIFIED_SECONDS, SPREAD_PERCENT);
+  session->fruitless_bundles = has_news ? 0 : (unsigned)sk_min(session->fruitless_bundles + 1, HINT_PAUSE_DOUBLINGS);
   const uint64_t pause = has_news ? 0 : sk_min(UINT64_C(1) << session->fruitless_bundles, LONGEST_HINT_PAUSE_SECONDS);
   session->bundle_hints_from_ms = sk_ms_after(device, pause, 0);
   return SK_OK;
@@ -139,7 +142,7 @@ const sk_task sk_bundle_task = {
     .take = bundle_take,
     .path = "/v1/bundle?roots=1&from=",
     .answer_limit = SK_BUNDLE_LIMIT,
-    .timeout_ms = 30000,
+    .timeout_ms = BUNDLE_TIMEOUT_MS,
 };
 
 /* ---- The time ---- */
@@ -149,9 +152,9 @@ static uint64_t time_due(const sk_device *device) { return device->session.has_t
 static sk_status time_ask(sk_device *device, sk_writer *path, sk_action *action) {
   (void)path;
   uint8_t *nonce = device->session.challenge;
-  if (!device->port->random(device->port->context, nonce, 32)) return SK_PORT_FAILED;
+  if (!device->port->random(device->port->context, nonce, sizeof device->session.challenge)) return SK_PORT_FAILED;
   sk_writer body = device->buffer;
-  sk_cbor_put_bytes(&body, SK_BYTES(nonce, 32));
+  sk_cbor_put_bytes(&body, SK_ARRAY(device->session.challenge));
   action->body = sk_written(&body);
   return SK_OK;
 }
@@ -165,7 +168,7 @@ static sk_status time_take(sk_device *device, sk_bytes body) {
   }
   session->has_time = true;
   session->times = (sk_times){0};
-  session->time_due_ms = sk_ms_after(device, TIME_SECONDS, 10);
+  session->time_due_ms = sk_ms_after(device, TIME_SECONDS, SPREAD_PERCENT);
   session->time_hints_from_ms = sk_ms_after(device, TIME_HINT_PAUSE_SECONDS, 0);
   /* A mesh that was restored after a jump of its clock signs earlier dates than the stored ones. */
   const uint64_t latest = sk_now(device) + AHEAD_SECONDS;

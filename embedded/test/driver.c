@@ -304,11 +304,13 @@ static sk_status order(void) {
 
 /* ---- The public interface ---- */
 
+/* Takes a seed for the random bytes. */
 static sk_status forget(void) {
   replace(&trusted, NULL, 0, 0);
   replace(&slots[0], NULL, 0, 0);
   replace(&slots[1], NULL, 0, 0);
-  writes = random_state = 0;
+  writes = 0;
+  random_state = number();
   cut_write = UINT64_MAX;
   return SK_OK;
 }

@@ -27,6 +27,7 @@ import {
   committeeAt,
   cross,
   history,
+  member,
   renewal,
   replacement,
   root,
@@ -418,6 +419,123 @@ describe("a device of the C library", () => {
       }
       replacing(CERTIFICATE, { status: 502, body: Buffer.from("<html>") });
       expect(await mesh.run(10)).to.equal("refused http-502");
+    });
+
+    it("a device asks all members for its certificate before it follows a hint", async () => {
+      replacing(CERTIFICATE, { ...refusal("clock-skew"), headers: "swarmkeep-roots: 9\r\n" });
+      await join(BY_KEY);
+      await mesh.run();
+      const paths = mesh.requests.map(({ path }) => path.replace(/\?.*/, ""));
+      const first = paths.indexOf(CERTIFICATE);
+      expect(paths.slice(first, first + 5)).to.deep.equal([...Array<string>(4).fill(CERTIFICATE), BUNDLE]);
+    });
+
+    it("a member that moves the counter is asked first for the next serial no more often than others", async () => {
+      const SERIALS = 40;
+      const firsts = new Map<number, number>();
+      let last = 0;
+      let repeats = 0;
+      mesh.relay = (request, honest) => {
+        if (request.path !== CERTIFICATE) return honest();
+        const { k } = decodeRequest(request.body).request;
+        if (!firsts.has(k)) {
+          firsts.set(k, request.seat);
+          if (request.seat === last) repeats++;
+        }
+        last = request.seat;
+        return k < SERIALS ? mesh.spent(request) : honest();
+      };
+      await joined(BY_KEY);
+      expect(new Set(firsts.values()).size).to.equal(4);
+      expect(repeats).to.be.within(1, SERIALS / 2);
+    });
+
+    for (const seats of [4, 7]) {
+      it(`a device begins each check of its standing and its list at the next of ${seats} members, whatever they answer`, async () => {
+        const members = Array.from({ length: seats }, (_, i) => member(i + 1));
+        mesh.bundle = bundle({ list: committee(FIRST, { members }) });
+        mesh.relay = (request, honest) => {
+          if (request.seat !== 2) return honest();
+          const isHead = request.path.startsWith("/v1/drl/") || request.path.startsWith("/crl/");
+          return { ...(isHead ? honest() : refusal("clock-skew")), headers: "swarmkeep-roots: 9\r\n" };
+        };
+        await joined();
+        await mesh.run(DAY);
+        for (const route of ["/v1/drl/proof/", "/crl/"]) {
+          const asked = mesh.requests.filter(({ path }) => path.startsWith(route)).map(({ seat }) => seat);
+          expect(asked.length).to.be.above(1);
+          expect(asked).to.deep.equal(asked.map((_, i) => (((asked[0] as number) - 1 + i) % seats) + 1));
+        }
+      });
+    }
+
+    it("a member's hints do not keep a device awake", async () => {
+      // Two of four, so that each round for the bundle or the time meets one of them.
+      mesh.relay = ({ path, seat }, honest) => {
+        const isRefused = path.startsWith(BUNDLE) && seat % 2 === 0;
+        return { ...(isRefused ? refusal("clock-skew") : honest()), headers: "swarmkeep-roots: 9\r\n" };
+      };
+      await call("open", false, WORK_BYTES);
+      await joined();
+      await mesh.run(HOUR);
+      mesh.requests.length = 0;
+      await mesh.run(HOUR);
+      expect(mesh.requests).to.deep.equal([]);
+    });
+
+    it("a device fetches the bundle when all its members refuse the time", async () => {
+      await joined();
+      const members = [5, 6, 7, 8].map(member);
+      mesh.relay = ({ path, seat }, honest) => {
+        if (path !== "/v1/time" || seat > 4) return honest();
+        mesh.bundle = bundle({ list: committee(FIRST, { tick: 1_500, members }) });
+        return refusal("not-in-office");
+      };
+      await restart();
+      expect(await mesh.run(60)).to.equal("ok");
+    });
+
+    it("a member that is down delays only one request of a join", async () => {
+      for (const down of [1, 2, 3, 4]) {
+        await blank();
+        mesh.relay = ({ seat }, honest) => (seat === down ? LOST : honest());
+        await joined();
+        const afterBundle = mesh.requests.filter(({ path }) => !path.startsWith(BUNDLE));
+        expect(afterBundle.filter(({ seat }) => seat === down).length).to.be.at.most(1);
+      }
+    });
+
+    it("a device waits as long as f + 1 members tell it, and no single member sets or ends that wait", async () => {
+      for (const [usual, odd] of [
+        [0, 300],
+        [200, 0],
+        [200, 300],
+      ] as const) {
+        for (const liar of [1, 2, 3, 4]) {
+          await blank();
+          mesh.relay = ({ path, seat }, honest) => {
+            const headers = `Retry-After: ${seat === liar ? odd : usual}\r\n`;
+            return path === CERTIFICATE ? { ...refusal("overloaded"), headers } : honest();
+          };
+          await join(BY_KEY);
+          await mesh.run(usual + 1);
+          expect(results(CERTIFICATE).length).to.equal(4);
+          await mesh.run(3);
+          expect(results(CERTIFICATE).length).to.equal(8);
+        }
+      }
+    });
+
+    it("a device ends its round with the start time, and fetches the bundle if the members were silent", async () => {
+      mesh.bundle = bundle({ list: committee(FIRST, { members: [1, 2, 3, 4, 5, 6, 7].map(member) }) });
+      mesh.relay = ({ path, timeout = 0 }, honest) => {
+        if (path !== CERTIFICATE) return honest();
+        mesh.milliseconds += timeout;
+        return LOST;
+      };
+      await join(BY_KEY);
+      expect(await mesh.run()).to.equal("unreachable");
+      expect([results(CERTIFICATE).length, results(BUNDLE).length]).to.deep.equal([4, 1 + 3]);
     });
 
     it("reports that its fleet expects twins", async () => {

@@ -62,7 +62,7 @@ export class SimulatedMesh {
   grantEnds = 0;
   /** By default an outage budget of a day, and a freshness limit of 30 minutes. */
   headLifetime = 88_201;
-  /** Can replace any response. */
+  /** Can replace any response, and delay it by adding to `milliseconds`. */
   relay: (request: Request, honest: () => Response) => Response = (_, honest) => honest();
   readonly requests: (Request & { readonly result: string })[] = [];
   /** The request that has first got each serial. */
@@ -113,10 +113,10 @@ export class SimulatedMesh {
       const [kind, , , , , until = 0] = numbers;
       const [, , host, path, body = new Uint8Array(), , problem, refused] = values;
       if (kind === SEND) {
-        const seat = Number(/^validator-(\d)/.exec(String(host))?.[1] ?? 0);
+        const seat = Number(/^validator-(\d+)/.exec(String(host))?.[1] ?? 0);
         await this.#exchange({ seat, path: String(path), body, timeout: numbers[8] });
       } else if (kind !== WORK) {
-        if (this.milliseconds === end) return `${String(problem)} ${String(refused)}`.trim();
+        if (this.milliseconds >= end) return `${String(problem)} ${String(refused)}`.trim();
         expect(until).to.be.above(this.milliseconds);
         this.milliseconds = Math.min(until, end);
       }
