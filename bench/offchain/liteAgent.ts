@@ -32,7 +32,9 @@ const ENTRIES = 1_000;
 
 /** Requests in a day with four members, by the library's mean pauses and with certificates of 24 hours. */
 const DAILY = { [CA_PATH.time]: (3 * 24) / 11.4, [CA_PATH.bundle]: (2 * 24) / 22.8, [CA_PATH.certificate]: 24 / 14.8 };
-const CHECKS = { withoutList: 24 / 4, withList: 24 / 2.89 };
+const CHECKS = { withoutList: 24 / 4, withList: 24 / 2.89, ofServer: (24 * 60) / 3.9 };
+/** A server fetches an unchanged list this often in a day. */
+const UNCHANGED_LISTS = 24 / 5.82;
 
 async function staticAgent(processor: "x86-64" | "mips"): Promise<string> {
   return ((await import(PROGRAMS)) as { staticAgent(processor: string): string }).staticAgent(processor);
@@ -126,6 +128,7 @@ async function wire(): Promise<Record<string, number>> {
     return {
       liteWireMegabytesPerMonth: (30 * (common + CHECKS.withoutList * proof)) / 1e6,
       liteListWireMegabytesPerMonth: (30 * (common + CHECKS.withList * (proof + long))) / 1e6,
+      liteServerWireMegabytesPerMonth: (30 * (common + CHECKS.ofServer * proof + UNCHANGED_LISTS * long)) / 1e6,
     };
   };
   return withMesh({}, measure, 4);
@@ -142,7 +145,14 @@ export const liteAgent: readonly OffchainFigure[] = (
     ["liteWireMegabytesPerMonth", `${MONTH} --no-crl\`, with headers of TCP and IP`, 1, wire, "cmake"],
     [
       "liteListWireMegabytesPerMonth",
-      `${MONTH}\` with a list of 1,000 entries, with these headers`,
+      `${MONTH}\` on a client, with a list of 1,000 entries that changes between all checks, with these headers`,
+      undefined,
+      wire,
+      "cmake",
+    ],
+    [
+      "liteServerWireMegabytesPerMonth",
+      `${MONTH}\` on a server, with an unchanged list of 1,000 entries, with these headers`,
       undefined,
       wire,
       "cmake",

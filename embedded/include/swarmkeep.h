@@ -190,7 +190,10 @@ typedef struct sk_device sk_device;
 typedef struct {
   /* Whether to fetch revocation lists. A device that checks no peers needs none. */
   bool wants_list;
-  /* Seconds between checks of the standing and the list. With 0, the library chooses as a client's agent does. */
+  /*
+   * Seconds between checks of the standing, each of which fetches the list if that has changed. With 0, a server or
+   * peer that verifies others checks every four minutes, and any other device every few hours.
+   */
   uint32_t interval_seconds;
   /* Whether to keep the revocation proofs that presentations and signed messages need. */
   bool wants_neighbours;

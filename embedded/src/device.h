@@ -146,6 +146,8 @@ extern const sk_task sk_standing_task, sk_list_task;                   /* task_r
 sk_status sk_trust_dates(const sk_device *device);
 /* Whether a cross-certificate is an earlier one than the stored one, of the same root and group keys. */
 bool sk_is_earlier_cross(const sk_device *device, sk_bytes encoded);
+/* After a new certificate: checks the standing at once if a hold has ended, or a client has become a server. */
+void sk_review_standing(sk_device *device);
 /* Returns when the stored certificate has to be renewed. */
 uint64_t sk_renewal_time(const sk_device *device, const sk_compact *compact);
 
@@ -164,6 +166,10 @@ typedef struct {
 typedef struct {
   sk_progress progress[TASK_COUNT];
   uint64_t bundle_due_ms, time_due_ms, standing_due_ms, list_due_ms;
+
+  uint8_t root[32]; /* of the head of the last check */
+  bool has_list_of_root, checks_as_client;
+  unsigned late_lists; /* lists in a row that were older than that head */
 
   uint64_t bundle_hints_from_ms; /* hints cause no fetch before this */
   unsigned fruitless_bundles;

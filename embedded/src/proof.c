@@ -1,6 +1,9 @@
 /* Revocation proofs, and the check of a device's own (docs/protocol/verification.md, sections 4.1 and 4.2). */
 #include "verify.h"
 
+enum { HEAD_ITEMS = 6, PROOF_ITEMS = 5, NODE_SIZE = 32, WORD_SIZE = 32, WORD_BITS = 8 * WORD_SIZE };
+enum { SHORTEST_SIGNATURE = 64, LONGEST_SIGNATURE = 96 }; /* Ed25519 and BLS */
+
 sk_status sk_head_check_time(sk_head head, uint64_t now) {
   if (now >= head.expires) return SK_HEAD_STALE;
   return now > 0 && head.issued > now + SK_SKEW_SECONDS ? SK_HEAD_FUTURE : SK_OK;
@@ -16,9 +19,9 @@ bool sk_head_may_be_former(const sk_group *group, sk_head head, uint64_t time) {
 
 void sk_proof_read_head(sk_reader *reader, sk_proof *proof) {
   const sk_bytes start = reader->rest;
-  sk_cbor_array(reader, 6, 6);
+  sk_cbor_array(reader, HEAD_ITEMS, HEAD_ITEMS);
   proof->head.number = sk_cbor_uint(reader);
-  proof->root = sk_cbor_bytes(reader, 32, 32);
+  proof->root = sk_cbor_bytes(reader, NODE_SIZE, NODE_SIZE);
   proof->words = sk_cbor_head(reader, CBOR_UINT, 1, UINT32_MAX);
   proof->head.issued = sk_cbor_uint(reader);
   proof->head.expires = sk_cbor_head(reader, CBOR_UINT, proof->head.issued + 1, SK_NUMBER_LIMIT);
@@ -26,7 +29,7 @@ void sk_proof_read_head(sk_reader *reader, sk_proof *proof) {
   proof->payload = sk_since(reader, start);
   proof->alg = sk_cbor_int(reader);
   sk_require(reader, proof->alg == COSE_EDDSA || proof->alg == COSE_BLS);
-  proof->signature = sk_cbor_bytes(reader, 64, 96);
+  proof->signature = sk_cbor_bytes(reader, SHORTEST_SIGNATURE, LONGEST_SIGNATURE);
   proof->encoded.head = sk_since(reader, start);
 }
 
@@ -34,8 +37,8 @@ void sk_proof_read_branch(sk_reader *reader, sk_proof *proof) {
   const sk_bytes start = reader->rest;
   size_t depth = 0;
   while (UINT64_C(1) << depth < proof->words) depth++;
-  proof->word = sk_cbor_bytes(reader, 32, 32);
-  proof->path = sk_cbor_bytes(reader, 32 * depth, 32 * depth);
+  proof->word = sk_cbor_bytes(reader, WORD_SIZE, WORD_SIZE);
+  proof->path = sk_cbor_bytes(reader, NODE_SIZE * depth, NODE_SIZE * depth);
   proof->encoded.branch = sk_since(reader, start);
 }
 
@@ -43,48 +46,47 @@ sk_status sk_proof_decode(sk_bytes encoded, uint64_t index, sk_proof *proof) {
   sk_status status = encoded.size <= SK_PROOF_LIMIT ? SK_OK : SK_MALFORMED;
   sk_reader reader = {encoded, &status};
   proof->index = index;
-  sk_cbor_array(&reader, 5, 5);
+  sk_cbor_array(&reader, PROOF_ITEMS, PROOF_ITEMS);
   sk_proof_read_head(&reader, proof);
   sk_proof_read_branch(&reader, proof);
   return sk_end(&reader);
 }
 
 void sk_proof_node(const sk_port *port, const sk_proof *proof, size_t path_size, uint8_t node[32]) {
-  uint64_t position = proof->index / 256;
-  uint8_t prefix[5], child[32];
+  uint64_t position = proof->index / WORD_BITS;
+  uint8_t prefix[5], child[NODE_SIZE];
   sk_put_number(&SK_WRITER(prefix), position, sizeof prefix); /* the byte 0, and 32 bits */
   const sk_bytes leaf[] = {SK_ARRAY(prefix), proof->word};
   port->sha256(leaf, SK_COUNT(leaf), node);
-  for (size_t at = 0; at < path_size; at += 32, position /= 2) {
+  for (size_t at = 0; at < path_size; at += NODE_SIZE, position /= 2) {
     memcpy(child, node, sizeof child);
     sk_bytes parts[] = {SK_TEXT("\x01"), SK_ARRAY(child), SK_ARRAY(child)};
-    parts[position % 2 == 1 ? 1 : 2] = SK_BYTES(proof->path.data + at, 32);
+    parts[position % 2 == 1 ? 1 : 2] = SK_BYTES(proof->path.data + at, NODE_SIZE);
     port->sha256(parts, SK_COUNT(parts), node);
   }
 }
 
 sk_status sk_proof_check_word(const sk_port *port, const sk_proof *proof) {
-  uint8_t root[32];
+  uint8_t root[NODE_SIZE];
   sk_proof_node(port, proof, proof->path.size, root);
-  return proof->index / 256 < proof->words && sk_equal(SK_ARRAY(root), proof->root) ? SK_OK : SK_NOT_LISTED;
+  return proof->index / WORD_BITS < proof->words && sk_equal(SK_ARRAY(root), proof->root) ? SK_OK : SK_NOT_LISTED;
 }
 
-bool sk_is_listed(sk_bytes word, uint64_t index) { return (word.data[31 - index % 256 / 8] >> (index % 8) & 1) != 0; }
+bool sk_is_listed(sk_bytes word, uint64_t index) {
+  return (word.data[WORD_SIZE - 1 - index % WORD_BITS / 8] >> (index % 8) & 1) != 0;
+}
 
 sk_status sk_proof_verify(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t index, uint64_t now,
-                          sk_head *head, bool *is_listed) {
+                          sk_proof *proof) {
   const sk_group *group = &trust->group;
-  sk_proof proof;
-  SK_TRY(sk_proof_decode(encoded, index, &proof));
-  if (proof.alg != COSE_EDDSA) return SK_WRONG_KIND;
-  SK_TRY(sk_proof_check_word(port, &proof));
-  SK_TRY(sk_head_check_time(proof.head, now));
-  if (!sk_cose_is_signed(port, group->keys.ed25519, TYP_HEAD, trust->domain, proof.payload, proof.signature) &&
-      !(sk_head_may_be_former(group, proof.head, now > 0 ? now : proof.head.expires) &&
-        sk_cose_is_signed(port, group->former.ed25519, TYP_HEAD, trust->domain, proof.payload, proof.signature))) {
+  SK_TRY(sk_proof_decode(encoded, index, proof));
+  if (proof->alg != COSE_EDDSA) return SK_WRONG_KIND;
+  SK_TRY(sk_proof_check_word(port, proof));
+  SK_TRY(sk_head_check_time(proof->head, now));
+  if (!sk_cose_is_signed(port, group->keys.ed25519, TYP_HEAD, trust->domain, proof->payload, proof->signature) &&
+      !(sk_head_may_be_former(group, proof->head, now > 0 ? now : proof->head.expires) &&
+        sk_cose_is_signed(port, group->former.ed25519, TYP_HEAD, trust->domain, proof->payload, proof->signature))) {
     return SK_BAD_SIGNATURE;
   }
-  *head = proof.head;
-  *is_listed = sk_is_listed(proof.word, index);
   return SK_OK;
 }

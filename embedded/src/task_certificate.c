@@ -113,7 +113,7 @@ static sk_status take(sk_device *device, sk_bytes body) {
   forget_requests(&device->session);
   device->session.expects_twins = issued.expects_twins;
   sk_want_bundle(device);
-  if (next.standing == SK_STANDING_LISTED) device->session.standing_due_ms = 0;
+  sk_review_standing(device);
   return SK_OK;
 }
 

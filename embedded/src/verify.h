@@ -377,7 +377,7 @@ sk_status sk_head_check_time(sk_head head, uint64_t now);
 bool sk_head_is_older(sk_head head, sk_head than);
 /* Verifies a device's proof under the Ed25519 key. */
 sk_status sk_proof_verify(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t index, uint64_t now,
-                          sk_head *head, bool *is_listed);
+                          sk_proof *proof);
 /* Verifies a complete list of the trusted keys. Does not parse the entries, which it returns. */
 sk_status sk_crl_verify(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t now, sk_head *head,
                         sk_bytes *entries);

@@ -236,11 +236,10 @@ static void print_head(sk_head head) {
 
 static sk_status proof(void) {
   const uint64_t index = number(), now = number();
-  sk_head head;
-  bool is_listed;
-  SK_TRY(sk_proof_verify(&port, &trust, bytes(), index, now, &head, &is_listed));
-  print_head(head);
-  print_number(is_listed);
+  sk_proof verified;
+  SK_TRY(sk_proof_verify(&port, &trust, bytes(), index, now, &verified));
+  print_head(verified.head);
+  print_number(sk_is_listed(verified.word, index));
   return SK_OK;
 }
 

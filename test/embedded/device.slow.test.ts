@@ -649,14 +649,6 @@ describe("a device of the C library", () => {
       expect(await costs()).to.deep.equal({ bls: 0, p256: 0, ed25519: 2 + heads, sign: 1, publicKey: 0 });
     });
 
-    it("a small device of `up` fetches the list every half minute, although the mesh survives a day", async () => {
-      mesh.headLifetime = 108_044;
-      await joined();
-      mesh.requests.length = 0;
-      await mesh.run(300);
-      expect(results("/crl/").length).to.be.within(9, 11);
-    });
-
     for (const [count, wantsNeighbours] of [
       [3, false],
       [2, true],

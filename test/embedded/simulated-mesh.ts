@@ -11,6 +11,7 @@ import { toBytes } from "../../src/base/crypto/bytes.js";
 import { type CborValue, decodeCbor, encodeCbor } from "../../src/base/encoding/cbor.js";
 import { COSE_ALG } from "../../src/base/statements/cose.js";
 import { certificateSerial } from "../../src/ca/core/certificate.js";
+import { type DeviceProfile, PROFILES } from "../../src/ca/core/profiles/profile.js";
 import { type IssuanceRequest, decodeRequest } from "../../src/ca/core/request.js";
 import { authorityToSign, meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
@@ -58,6 +59,7 @@ export class SimulatedMesh {
   /** The key that it certifies. */
   device = LISTED.p256;
   issuer = "ed25519";
+  profile: DeviceProfile = PROFILES.peer;
   /** Certificates end at this time, unless it is less than five minutes away. */
   grantEnds = 0;
   /** By default an outage budget of a day, and a freshness limit of 30 minutes. */
@@ -156,7 +158,8 @@ export class SimulatedMesh {
     const serial = certificateSerial({ meshId: MESH.meshId, index, period, k });
     const [{ generation }, device] = [this.keys, this.device];
     const fields = { index, scope, notBefore, expires, serial, generation, deviceClass: DEVICE.class };
-    const leaf = this.#signed(deviceCertificateToSign({ ...fields, key: keyOf(device) }, [], this.#issuer()));
+    const tbs = deviceCertificateToSign({ ...fields, key: keyOf(device) }, [], this.#issuer(), this.profile);
+    const leaf = this.#signed(tbs);
     const signer = request.algorithm === COSE_ALG.bls ? this.keys.bls : this.keys.ed25519;
     const compact = certificate({ ...fields, device, signer });
     const x509 = request.x509Names === undefined ? null : leaf;

@@ -113,10 +113,9 @@ static bool signed_time(sk_bytes input) {
 }
 
 static bool proof(sk_bytes input) {
-  sk_head head;
-  bool is_listed;
-  (void)sk_proof_verify(port, trust, input, FUZZ_INDEX, 0, &head, &is_listed);
-  return sk_proof_verify(port, trust, input, FUZZ_INDEX, FUZZ_NOW, &head, &is_listed) == SK_OK;
+  sk_proof verified;
+  (void)sk_proof_verify(port, trust, input, FUZZ_INDEX, 0, &verified);
+  return sk_proof_verify(port, trust, input, FUZZ_INDEX, FUZZ_NOW, &verified) == SK_OK;
 }
 
 static bool crl(sk_bytes input) {
