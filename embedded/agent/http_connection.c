@@ -16,8 +16,8 @@
 #define ATTEMPT_LIMIT 16
 
 static struct {
-  struct sockaddr_in6 address; /* or a shorter one, with its port */
   uint64_t turn;               /* of its last use, or 0 */
+  struct sockaddr_in6 address; /* or a shorter one, with its port */
   bool has_answered;
 } remembered[REMEMBERED_LIMIT];
 static uint64_t turns;

@@ -105,9 +105,10 @@ const char *http_parse_proxy(const char *text, http_proxy *proxy) {
   size_t size = strlen(text);
   while (size > 0 && isspace((unsigned char)text[size - 1])) size--;
   if (size > 0 && text[size - 1] == '/') size--;
-  char authority[ENTRY_LIMIT] = "";
+  char authority[ENTRY_LIMIT];
   if (size >= sizeof authority) return "its host is too long";
   memcpy(authority, text, size);
+  authority[size] = '\0';
   if (strpbrk(authority, "/?#")) return "it has a path";
   unsigned long port = 0;
   char *host = split_port(authority, &port);

@@ -6,7 +6,7 @@
 
 #define OPTION "--proxy"
 
-static bool is_blank(const char *text) { return !text || !text[strspn(text, " \t\r\n")]; }
+static bool is_blank(const char *text) { return !text || strspn(text, " \t\r\n") == strlen(text); }
 
 /* Leaves only the host and the port in a word of the command line or the environment, both of which `ps` shows. */
 static bool erase_login(char *text) {

@@ -43,3 +43,16 @@ export function quickClock(folder: string): (seconds: number, delay?: number) =>
   const library = preloading("quick-clock", folder);
   return (seconds, delay = 0) => [library, `END_SECONDS=${seconds}`, `DELAY_SECONDS=${delay}`];
 }
+
+/**
+ * Compiles loopback-network.c into a folder, and returns the words of `env` that run a program for a simulated hour,
+ * with all its connections ending at a port on loopback.
+ */
+export function loopbackNetwork(folder: string, port: number): string[] {
+  const [clock = "", ...settings] = quickClock(folder)(3_600);
+  return [
+    clock.replace("LD_PRELOAD=", `${preloading("loopback-network", folder)}:`),
+    ...settings,
+    `SERVER_PORT=${port}`,
+  ];
+}

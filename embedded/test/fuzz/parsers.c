@@ -165,7 +165,8 @@ static bool http_content(sk_bytes input) {
     uint8_t byte = sent.data[at];
     size_t count = 1;
     last = http_body_decode(&split, &byte, &count);
-    if (count > 0) FUZZ_CHECK(done < size && content[done++] == byte);
+    FUZZ_CHECK(count == 0 || (done < size && content[done] == byte));
+    done += count;
   }
   FUZZ_CHECK(last == progress && done == size);
   return progress == HTTP_COMPLETE;
