@@ -1,10 +1,11 @@
 /* Parses a proxy's address and the exceptions to it, as src/base/net/proxy-settings.ts does. */
 #include <arpa/inet.h>
 #include <ctype.h>
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+
+#include <utils.h>
 
 #include "http.h"
 
