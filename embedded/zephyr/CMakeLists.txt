@@ -1,4 +1,3 @@
-# Untried: written from Zephyr's manual, and never built with it.
 if(CONFIG_SWARMKEEP)
   include(${CMAKE_CURRENT_LIST_DIR}/../cmake/firmware.cmake)
   zephyr_library_named(swarmkeep)

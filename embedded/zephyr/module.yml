@@ -1,4 +1,3 @@
-# Untried: written from Zephyr's manual, and never built with it.
 name: swarmkeep
 build:
   cmake: zephyr
