@@ -21,6 +21,11 @@ export class WorkQueue {
     return this.#limit.activeCount >= this.#limit.concurrency;
   }
 
+  /** Changes the limit. Work in progress goes on. */
+  resize(atOnce: number): void {
+    this.#limit.concurrency = atOnce;
+  }
+
   /** @throws the errors of `whenFull` and `work` */
   run<T>(work: () => T | Promise<T>): Promise<T> {
     if (this.#whenFull !== undefined && this.#limit.pendingCount >= MAXIMUM_WAITING) {
@@ -46,10 +51,17 @@ export class KeyedQueues {
   }
 }
 
+export interface WaitTerms {
+  /** Exempts the task from rejection by a full queue. The caller must limit such tasks. */
+  readonly stays?: boolean | undefined;
+  /** Milliseconds after which the task is rejected, unless it has begun. */
+  readonly longestWait?: number | undefined;
+}
+
 interface Waiting {
   readonly stays: boolean;
   begin(): Promise<void>;
-  refuse(error: Error): void;
+  refuse(): void;
 }
 
 /**
@@ -66,7 +78,7 @@ export class FairQueue {
   readonly #waiting = new Map<string, Waiting[]>();
   /** The number of running tasks per key, at most `atOnce`. Includes slow tasks that have released their slot. */
   readonly #running = new Map<string, number>();
-  readonly #atOnce: number;
+  #atOnce: number;
   readonly #patience: number | undefined;
   #count = 0;
   /** The number of `#next` calls that must be repeated, because every waiting key was at its limit. */
@@ -100,32 +112,58 @@ export class FairQueue {
     return this.#waiting.size;
   }
 
-  /**
-   * @param stays exempts this task from rejection. The caller must limit such tasks
-   * @throws the error from `whenFull`, possibly after waiting, or from `work`
-   */
-  run<T>(key: string, work: () => Promise<T>, stays = false): Promise<T> {
-    return new Promise((resolve, refuse) => {
+  /** Changes the number of slots. Tasks in progress go on. */
+  resize(atOnce: number): void {
+    const hasGrown = atOnce > this.#atOnce;
+    this.#atOnce = atOnce;
+    this.#slots.resize(atOnce);
+    for (let owed = hasGrown ? this.#owed : 0; owed > 0; owed--) this.#repeatOwed();
+  }
+
+  /** @throws the error from `whenFull`, possibly after waiting, or from `work` */
+  run<T>(key: string, work: () => Promise<T>, { stays = false, longestWait }: WaitTerms = {}): Promise<T> {
+    return new Promise((resolve, reject) => {
       const own = this.#waiting.get(key) ?? [];
       if (stays || this.#count < this.#room()) {
         this.#count++;
         void this.#slots.run(() => this.#next());
       } else if (this.#refuseOneOfMore(own.length + 1)) this.#repeatOwed();
-      else return refuse(this.#whenFull(key));
-      own.push({ stays, begin: () => Promise.resolve().then(work).then(resolve, refuse), refuse });
+      else return reject(this.#whenFull(key));
+      const timer = longestWait === undefined ? undefined : setTimeout(() => this.#expire(key, task), longestWait);
+      const task: Waiting = {
+        stays,
+        begin() {
+          clearTimeout(timer);
+          return Promise.resolve().then(work).then(resolve, reject);
+        },
+        refuse: () => {
+          clearTimeout(timer);
+          reject(this.#whenFull(key));
+        },
+      };
+      own.push(task);
       this.#waiting.set(key, own);
     });
+  }
+
+  /** Rejects a waiting task. Its call of `#next` serves another task, or none. */
+  #expire(key: string, task: Waiting): void {
+    const own = this.#waiting.get(key) as Waiting[];
+    own.splice(own.indexOf(task), 1);
+    if (own.length === 0) this.#waiting.delete(key);
+    this.#owed = Math.min(this.#owed, --this.#count);
+    task.refuse();
   }
 
   /**
    * Rejects the newest task of the key with the longest queue, if that queue exceeds `count`. Returns whether it did.
    */
   #refuseOneOfMore(count: number): boolean {
-    let [key, longest]: [string, Waiting[]] = ["", []];
-    for (const entry of this.#waiting) if (entry[1].length > longest.length) [key, longest] = entry;
+    let longest: Waiting[] = [];
+    for (const tasks of this.#waiting.values()) if (tasks.length > longest.length) longest = tasks;
     const newest = longest.findLastIndex(({ stays }) => !stays);
     if (longest.length <= count || newest < 0) return false;
-    longest.splice(newest, 1)[0]?.refuse(this.#whenFull(key));
+    longest.splice(newest, 1)[0]?.refuse();
     return true;
   }
 
@@ -155,7 +193,7 @@ export class FairQueue {
   /** Starts one task, and resolves when its slot is free again. */
   async #next(): Promise<void> {
     const key = this.#leastServed();
-    if (key === undefined) return void this.#owed++;
+    if (key === undefined) return void (this.#owed = Math.min(this.#owed + 1, this.#count));
     const waiting = this.#waiting.get(key) as Waiting[];
     const first = waiting.shift() as Waiting;
     this.#count--;

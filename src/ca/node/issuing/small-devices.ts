@@ -6,6 +6,7 @@
 import { bytesToHex } from "@noble/hashes/utils.js";
 
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
+import { equalBytes } from "../../../base/crypto/bytes.js";
 import { CryptoError } from "../../../base/crypto/errors.js";
 import { type PartialSignature, combinePartials, verifyPartial } from "../../../base/crypto/threshold-bls.js";
 import { HttpError } from "../../../base/net/error-body.js";
@@ -41,7 +42,11 @@ import {
 } from "./small-device-signer.js";
 import { tooFewToSign } from "./too-few.js";
 
-type Certificates = Pick<FinishedAnswer, "compact" | "x509">;
+interface Certificates extends Pick<FinishedAnswer, "compact" | "x509"> {
+  readonly notBefore: number;
+  /** See `digestOfForms`. */
+  readonly digest: Uint8Array;
+}
 
 /**
  * The part of a certificate's lifetime for which a conflict that this member cannot verify has to last, before it calls the
@@ -53,8 +58,12 @@ const PATIENCE = 1 / 12;
 const PATIENCE_SECONDS = 2 * 3_600;
 /** How long one member can hold up a request. It leaves time to try a repeat within `SIGNING_MILLISECONDS`. */
 const SIGNER_MILLISECONDS = 4_000;
+/** How long a request waits for its turn. With `SIGNING_MILLISECONDS`, the answer comes within the device's 15 s. */
+const QUEUE_MILLISECONDS = 4_500;
 /** Limit for the devices with such a conflict. */
 const CONFLICTS = 16_384;
+/** Limit for the certificates that are kept for devices that have stopped waiting. Each has at most 4.4 kB. */
+const UNDELIVERED = 512;
 
 /** One request in progress. */
 interface Collection {
@@ -69,6 +78,7 @@ interface Collection {
 export function smallDeviceRoute(options: SmallDeviceOptions): CalledRoute {
   const { issued, devices, queue } = options;
   const conflicts: Collection["conflicts"] = new BoundedMap(CONFLICTS);
+  const undelivered = new BoundedMap<number, Certificates>(UNDELIVERED);
   return {
     method: "POST",
     path: CA_PATH.certificate,
@@ -82,13 +92,18 @@ export function smallDeviceRoute(options: SmallDeviceOptions): CalledRoute {
         const isRepeat = issued.nextSerial(index, period) > k;
         expectToken(devices.take(`queue ${laneOf(request.fresh.order)}`), `for device ${index}`);
         const collection = { options, signing, body, request, conflicts };
-        const forms = await queue.run({ index, isRepeat, signal }, () => coordinate(collection));
+        const terms = { longestWait: QUEUE_MILLISECONDS, servers: signing.peers.seats.length + 1 };
+        const signed =
+          (await ifRequested(collection, undelivered.get(index))) ??
+          (await queue.run({ index, isRepeat, signal, ...terms }, () => coordinate(collection)));
+        if (signal.aborted) undelivered.set(index, signed);
+        else undelivered.delete(index);
         conflicts.delete(index);
         if (!isRepeat) countFor?.(`device ${index}`);
         failpoint("issuing.before-answer");
         const { issuer, rootSequence = null } = request.settings;
         const hints = { epoch: signing.committee.epoch, issuer, rootSequence };
-        return { body: encodeFinishedAnswer({ period, k, ...forms, ...hints }) };
+        return { body: encodeFinishedAnswer({ period, k, compact: signed.compact, x509: signed.x509, ...hints }) };
       } catch (error) {
         // An old request may be a replay, so it does not prove that the device has asked. No request has an empty binding.
         const binding = isCurrent(body, options.nowSeconds()) ? channel.binding : new Uint8Array();
@@ -102,6 +117,19 @@ export function smallDeviceRoute(options: SmallDeviceOptions): CalledRoute {
 function isCurrent(request: Uint8Array, now: number): boolean {
   const notBefore = unlessRefused(() => decodeRequest(request))?.request.notBefore ?? 0;
   return Math.abs(now - notBefore) <= CLOCK_SKEW_SECONDS;
+}
+
+/** Returns certificates that were finished too late, if this member would sign them again for the request. */
+async function ifRequested(
+  { options, signing, request }: Collection,
+  late: Certificates | undefined,
+): Promise<Certificates | undefined> {
+  if (late === undefined) return undefined;
+  const { fresh, earlier } = request;
+  const judged = late.notBefore === fresh.facts.notBefore ? fresh : unlessRefused(() => earlier(late.notBefore));
+  if (judged === undefined || !equalBytes(digestOfForms(judged.order), late.digest)) return undefined;
+  await prepareSmallDevice(options, request, judged, signing.signer.seat);
+  return late;
 }
 
 /** @throws HttpError `serial-spent`, `too-few-validators`; the refusal of this member, or of f + 1 others */
@@ -193,6 +221,8 @@ async function finish(
   const { signatures, partials } = await collectForms(signing, relayed, own, signal);
   const signature = algorithm === COSE_ALG.bls ? combinePartials(partials, bls) : (signatures[0] as Uint8Array);
   return {
+    notBefore: terms.notBefore,
+    digest: terms.digest,
     compact: encodeCertificate(algorithm, payload, signature),
     x509: x509 === undefined ? null : signedBySwarm(x509, signatures.at(-1) as Uint8Array),
   };

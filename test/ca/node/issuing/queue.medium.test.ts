@@ -6,6 +6,7 @@ import { expect } from "chai";
 
 import type { HttpError } from "../../../../src/base/net/error-body.js";
 import { RetrySpread } from "../../../../src/base/net/retry-spread.js";
+import { overloaded } from "../../../../src/base/net/server-errors.js";
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { IssuanceQueue, type QueuedRequest } from "../../../../src/ca/node/issuing/queue.js";
 
@@ -104,7 +105,7 @@ describe("the queue of certificates", () => {
     const others = Array.from({ length: 20 }, (_, i) => ask({ index: OTHER + i }));
     await pass(1);
     expect(served).to.have.length(20);
-    await pass(3_600);
+    await pass(128 * 60);
     const waits = await Promise.all([...hanging, ...others]);
     expect([served.length, waits.filter((seconds) => seconds > 0).length]).to.deep.equal([128, 20]);
   });
@@ -123,6 +124,81 @@ describe("the queue of certificates", () => {
     await pass(10);
     expect(await Promise.all(own)).to.deep.equal([0, 0]);
     expect(served.indexOf(7_000)).to.be.below(3);
+  });
+
+  /** Runs both clocks, in steps of 100 ms. */
+  async function passWithTimers(seconds: number): Promise<void> {
+    for (let step = 0; step < 10 * seconds; step++) {
+      await pass(0.1);
+      mock.timers.tick(100);
+    }
+  }
+  /** Returns how many of 24 requests are begun together. */
+  async function places(): Promise<number> {
+    const [before, held] = [served.length, Promise.withResolvers<void>()];
+    const work = (): Promise<void> => (served.push(0), held.promise);
+    const asked = Array.from({ length: 24 }, (_, index) => queue.run({ index }, work).catch(String));
+    await nextTurn();
+    const begun = served.length - before;
+    held.reject(new Error("counted"));
+    await Promise.all(asked);
+    return begun;
+  }
+
+  it("a queue on a slow processor begins fewer certificates, so that a crowd is served without late work", async () => {
+    // All certificates in progress share a processor that finishes one in 1.5 s, and are given up after 10 s.
+    const left = new Map<number, number>();
+    const late: number[] = [];
+    async function sign(index: number): Promise<number> {
+      left.set(index, 1_500);
+      for (const end = clock.now() + 10_000; (left.get(index) as number) > 0;) {
+        if (clock.now() >= end) return (left.delete(index), late.push(index), Promise.reject(overloaded(2)));
+        await clock.sleep(100);
+        left.set(index, (left.get(index) as number) - 100 / left.size);
+      }
+      left.delete(index);
+      served.push(index);
+      return 0;
+    }
+    const once = (index: number): Promise<number> =>
+      queue.run({ index, longestWait: 4_500 }, () => sign(index)).catch((error: HttpError) => error.retryAfter ?? NaN);
+    for (let index = 0; index < 60; index++)
+      void (async () => {
+        for (let wait; (wait = await once(index)) > 0;) await clock.sleep(1000 * wait);
+      })();
+    await passWithTimers(150);
+    expect(served).to.have.length(60);
+    expect(late, "only those that were begun before the first measurement").to.have.length(8);
+  });
+
+  it("a queue loses at most half of its places to stalled certificates, keeps one, and regains one with each quick one", async () => {
+    const seen: number[] = [];
+    for (const milliseconds of [60_000, 60_000, 60_000, 60_000, 50, 50, 2_000]) {
+      const count = milliseconds > 10_000 ? await places() : 1;
+      for (let index = 0; index < count; index++) void ask({ index }, milliseconds);
+      await pass(milliseconds / 1000);
+      seen.push(await places());
+    }
+    expect(seen).to.deep.equal([4, 2, 1, 1, 2, 3, 4]);
+    await pass(121);
+    expect(await places(), "after two minutes without a certificate").to.equal(8);
+  });
+
+  it("a queue keeps its places if an order waits for an outside host", async () => {
+    void ask({ index: 1, stays: true }, 60_000);
+    await pass(60);
+    expect(await places()).to.equal(8);
+  });
+
+  it("a queue refuses requests whose clients cannot wait longer, and spreads them at the rate of all their servers", async () => {
+    const held = Array.from({ length: 8 }, (_, index) => ask({ index }, 2_900));
+    await nextTurn();
+    const patient = ask({ index: 8 });
+    const hurried = crowd(110, { longestWait: 1_000, servers: 4 });
+    await passWithTimers(4);
+    expect(new Set(await Promise.all([...held, patient]))).to.deep.equal(new Set([0]));
+    expect(new Set(await Promise.all(hurried))).to.deep.equal(new Set([2]));
+    expect([served.length, await places()]).to.deep.equal([9, 8]);
   });
 
   it("does no work for a client that has left", async () => {

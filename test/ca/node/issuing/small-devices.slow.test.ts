@@ -228,6 +228,30 @@ describe("members that serve a small device", () => {
   });
 
   describe("if an answer is withheld", () => {
+    /** Lets the device leave while seat 1 collects its certificate, which is returned. */
+    async function leaveEarly(): ReturnType<SmallDevice["ask"]> {
+      mesh.network = (call) => (mesh.connection.abort(), call.answer());
+      const late = await device.ask(1);
+      mesh.connection = new AbortController();
+      return late;
+    }
+
+    for (const seconds of [0, 121]) {
+      it(`a coordinator serves a certificate that was finished too late ${seconds} s later, without the signers`, async () => {
+        const late = await leaveEarly();
+        await mesh.pass(seconds);
+        mesh.network = away;
+        expect(await device.ask(1)).to.deep.equal(late);
+      });
+    }
+
+    it("a coordinator does not serve a late certificate to a request that yields another", async () => {
+      await leaveEarly();
+      await mesh.pass(121);
+      await setProfile(PROFILES.client);
+      expect(await codeOf(device.ask(1))).to.equal("serial-spent");
+    });
+
     it("repeat the certificate hours later, through any member and without the first coordinator", async () => {
       const withheld = await device.ask(LIAR);
       mesh.network = without(LIAR);

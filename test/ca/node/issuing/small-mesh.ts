@@ -73,6 +73,8 @@ export class SmallMesh {
   /** The devices for which a coordinator has taken a request off its address's limit. */
   readonly counted: string[] = [];
   members: Member[] = [];
+  /** Aborting it makes the clients of the requests in progress leave. */
+  connection = new AbortController();
   network = (call: Call): Promise<Uint8Array> => call.answer();
   readonly #uses: PublishedUse[] = [];
   #term = 0;
@@ -193,6 +195,7 @@ export class SmallMesh {
       const put = uses[kind].put.bind(uses[kind]);
       uses[kind].put = (records) => (published.push(...records.map((one) => [kind, one] as const)), put(records));
     }
+    const signalOf = (): AbortSignal => this.connection.signal;
     const countFor = (name: string): void => void this.counted.push(name);
     return {
       issued,
@@ -203,7 +206,7 @@ export class SmallMesh {
       async call(path, body, caller = { kind: "anyone" }) {
         const route = routes.find((one) => one.path === path) as CalledRoute;
         try {
-          return (await route.handle({ body, countFor } as Exchange, caller)).body;
+          return (await route.handle({ body, countFor, signal: signalOf() } as Exchange, caller)).body;
         } catch (error) {
           throw error instanceof SwarmkeepError ? decodeError(statusOf(error), undefined, encodeError(error)) : error;
         }
