@@ -51,6 +51,11 @@ const LEASE = 60_000;
 const HIGHEST_ADOPTED = 2 ** 48;
 /** Maximum number of its own leases that a process recognises. */
 const REMEMBERED = 1_024;
+/**
+ * Time limits in milliseconds of successive requests to a member, which fit into one lease. The first is short, since
+ * its connection may be dead. The next needs a new connection, which a slow member accepts only after a crowd's.
+ */
+const TIMEOUTS = [5_000, 10_000, 25_000] as const;
 /** Milliseconds to wait for the remaining members after enough members have answered. */
 const GRACE = 1_000;
 /**
@@ -219,14 +224,17 @@ export class InstanceLease {
     this.#term = undefined;
   }
 
+  get #isLeased(): boolean {
+    const [state, { clock }] = [this.#state, this.#options];
+    return state.name === "leased" && clock.now() <= state.until && steadySeconds(clock) <= state.steadyUntil;
+  }
+
   /** Returns why another instance may be the active signer; undefined if this one is. */
   #reasonNotToSign(): string | undefined {
     if (!this.#isAlone) return "it has not checked yet whether another process runs for this validator";
     const state = this.#state;
     if (state.name === "disputed") return disputedUntil(this.#endOfDispute(firstSeen(state, this.#options.clock)));
-    const { clock } = this.#options;
-    const isLeased = state.name === "leased" && clock.now() <= state.until && steadySeconds(clock) <= state.steadyUntil;
-    if (!this.#term?.isMember || isLeased) return undefined;
+    if (!this.#term?.isMember || this.#isLeased) return undefined;
     const { warning } = this.#term.halt;
     const reason =
       state.name === "querying"
@@ -285,6 +293,7 @@ export class InstanceLease {
     const end = { until: clock.now() + LEASE, steadyUntil: steadySeconds(clock) + LEASE / 1000 };
     if (!(await this.#gather(term, await this.#claim()))) return;
     await this.#options.store.endSilence();
+    if (this.#state.name === "leased" && !this.#isLeased) log.info("the instance lease had run out, and is renewed");
     this.#state = stateAfter(this.#state, "accepted", end);
     if (isFirst && this.#state.name === "leased") {
       this.#options.signingStatus.copyWarning = undefined;
@@ -341,7 +350,14 @@ export class InstanceLease {
     const { clock } = this.#options;
     this.#current = lease;
     const { peers, needed, halt, stop } = term;
-    const ask = (seat: number, signal: AbortSignal): Promise<void> => this.#send(term, lease, seat, signal);
+    const timeouts = new Map<number, number>();
+    const ask = (seat: number, signal: AbortSignal): Promise<void> => {
+      const count = timeouts.get(seat) ?? 0;
+      return this.#send(term, lease, seat, signal, TIMEOUTS[count % TIMEOUTS.length]).catch((error: unknown) => {
+        if (error instanceof SwarmkeepError && error.code === "timeout") timeouts.set(seat, count + 1);
+        throw error;
+      });
+    };
     await halt.over(
       () => pollMembers({ seats: peers.seats, ask, needed, graceMilliseconds: GRACE, clock, signal: stop.signal }),
       stop.signal,
@@ -350,9 +366,16 @@ export class InstanceLease {
   }
 
   /** Sends a lease to one member, and processes its response. */
-  async #send(term: Term, lease: OwnLease, seat: number, signal: AbortSignal): Promise<void> {
+  async #send(
+    term: Term,
+    lease: OwnLease,
+    seat: number,
+    signal: AbortSignal,
+    timeoutMilliseconds: number = TIMEOUTS[0],
+  ): Promise<void> {
     const { signingStatus, store, log } = this.#options;
-    const answer = decodeLeaseAnswer(await term.peers.post(seat, PATH.instanceLease, lease.encoded, signal));
+    const posted = term.peers.post(seat, PATH.instanceLease, lease.encoded, signal, { timeoutMilliseconds });
+    const answer = decodeLeaseAnswer(await posted);
     term.halt.answered(seat);
     if (answer === null || this.#term !== term) return;
     const other = this.#verifiedOwn(answer);

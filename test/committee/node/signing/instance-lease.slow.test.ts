@@ -24,7 +24,7 @@ import {
   encodeLease,
   encodeLeaseAnswer,
 } from "../../../../src/committee/core/instance-lease.js";
-import { FakeClock } from "../../../../src/base/runtime/clock.js";
+import { FakeClock, systemClock } from "../../../../src/base/runtime/clock.js";
 import { nativeSignatures } from "../../../../src/base/runtime/device-signatures.js";
 import { silentLogger } from "../../../../src/base/runtime/log.js";
 import type { Caller } from "../../../../src/committee/node/network/caller.js";
@@ -54,7 +54,7 @@ describe("instance leases", () => {
   const servers: RunningServer[] = [];
   const open: InstanceLease[] = [];
   /** False responses of other members. */
-  const lies = new Map<string, () => Uint8Array>();
+  const lies = new Map<string, () => Uint8Array | Promise<Uint8Array>>();
   const clock = new FakeClock();
   const projection = new Projection();
   const seats = new Map(ACCOUNTS.map((account, i) => [i + 1, account]));
@@ -138,7 +138,7 @@ describe("instance leases", () => {
             method: "POST",
             path: PATH.instanceLease,
             handle: async ({ body }, caller) => ({
-              body: lies.get(account)?.() ?? (await peerLeases.receive(body, caller)),
+              body: await (lies.get(account)?.() ?? peerLeases.receive(body, caller)),
             }),
           },
         ],
@@ -229,6 +229,19 @@ describe("instance leases", () => {
     lagSeconds = 0;
   });
   after(removeScratchFolders);
+
+  it("a member renews its lease with members that need longer than the usual 5 s for each answer", async () => {
+    const own = await seated(await scratchFolder());
+    await confirmed(own);
+    let asked = 0;
+    lies.set(SECOND, () => (asked++, systemClock.sleep(5_500).then(() => encodeLeaseAnswer(null))));
+    await until("the next claim is sent", () => asked > 0);
+    // The next number is taken once that claim is accepted.
+    const { number } = own.store;
+    const isOver = (): boolean => own.store.number > number || asked > 4;
+    while (!isOver()) await settle().then(() => clock.advance(100));
+    expect(own.store.number).to.equal(number + 1);
+  });
 
   describe("of an old folder whose ledger is behind", () => {
     let restored: Process, tookOffice: number;
