@@ -164,6 +164,7 @@ typedef struct {
     char message[1024];
   } obstacle;
   bool is_list_too_long;
+  bool has_reached_mesh; /* an answer has passed the library's checks */
 } check;
 
 /* Runs the library until it sleeps. Returns false if it is still busy after the first request that ends too late. */

@@ -66,6 +66,7 @@ static void exchange(data_folder *it, check *current) {
   if (status != SK_OK)
     (void)snprintf(current->last_failure, sizeof current->last_failure, "the last failure was at %s%s%s: %s", request,
                    is_proxied ? " through " : "", is_proxied ? proxy_name(&it->given->proxy).text : "", outcome);
+  if (status == SK_OK) current->has_reached_mesh = true;
   if (action->is_list && answer.is_too_long) current->is_list_too_long = true;
   if (action->is_list && status == SK_OK) {
     current->is_list_too_long = false;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent.h"
+#include "clock.h"
 
 #define TOKEN_FILE_LIMIT 65536
 
@@ -28,6 +29,44 @@ static int store_token(const options *given, data_folder **opened, sk_bytes toke
   return status == SK_OK ? 0 : report_problem(status, strerror(it->store.write_error));
 }
 
+/* Refusals that end without anybody's action. One that is forged only delays the report. */
+static bool is_passing(const char *code) {
+  static const char *const CODES[] = {"overloaded",         "too-many-requests", "too-few-validators", "place-in-doubt",
+                                      "ledger-away",        "not-in-office",     "counters-pending",   "clock-skew",
+                                      "host-names-changed", "no-head",           "no-committee",       "http-429"};
+  for (size_t i = 0; i < sizeof CODES / sizeof *CODES; i++) {
+    if (strcmp(code, CODES[i]) == 0) return true;
+  }
+  return false;
+}
+
+static bool is_worth_waiting(const check *paused) {
+  const sk_action *sleep = &paused->action;
+  if (sleep->problem == SK_NO_TIME || (sleep->problem == SK_REFUSED && is_passing(sleep->refusal))) return true;
+  /* Silence, which a proxy reports as 502 to 504, means a wrong network unless the mesh has been reached before. */
+  bool is_silent = sleep->problem == SK_UNREACHABLE ||
+                   (sleep->problem == SK_REFUSED && strncmp(sleep->refusal, "http-50", strlen("http-50")) == 0);
+  return is_silent && paused->has_reached_mesh;
+}
+
+/* Asks until the device has its certificate, or waiting is useless. The library's pauses obey Retry-After, with jitter.
+ */
+static void ask_patiently(data_folder *it, check *current) {
+  bool has_waited = false;
+  uint64_t end = clock_milliseconds() + CHECK_MILLISECONDS;
+  for (uint64_t now = end - CHECK_MILLISECONDS; now < end; now = clock_milliseconds()) {
+    if (!check_continue(it, current, (uint32_t)(end - now)) || data_folder_identity(it).is_enrolled) return;
+    const sk_action *sleep = &current->action;
+    if (!is_worth_waiting(current) || sleep->until_ms >= end) return;
+    if (!has_waited)
+      (void)fprintf(stderr, "the validators are busy or not ready (%s); trying again for up to %d minutes\n",
+                    sleep->problem == SK_REFUSED ? sleep->refusal : sk_code(sleep->problem),
+                    CHECK_MILLISECONDS / 60000);
+    has_waited = true;
+    clock_sleep_until(sleep->until_ms);
+  }
+}
+
 int command_join(const options *given) {
   sk_bytes text;
   if (!file_read(AT_FDCWD, given->token_file, TOKEN_FILE_LIMIT, &text))
@@ -37,7 +76,7 @@ int command_join(const options *given) {
   file_release(&text);
   if (failure) return failure;
   check first = {0};
-  (void)check_continue(it, &first, CHECK_MILLISECONDS);
+  ask_patiently(it, &first);
   sk_identity identity = data_folder_identity(it);
   /* With the certificate, the token is spent, so the rest is left to `run`. */
   report_as_warnings(identity.is_enrolled);

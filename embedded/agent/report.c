@@ -18,6 +18,8 @@ typedef struct {
 #define NEW_TOKEN "get a new token (`swarmkeep fleet add FLEET --reissue DEVICE --out FILE`), and `join` with it."
 #define CHECK_KERNEL "Check that memory is free, and that the kernel has getrandom, as from Linux 3.17 on."
 #define RESTORE_KEY "Restore key.pem. Without it, the registrar has to run `swarmkeep fleet replace`."
+#define MESH_IS_BUSY "The validators are busy. Repeat the command later, or start `run`, which waits for its turn."
+#define MESH_IS_SHORT "Validators are down or too slow: tell their operators. `run` keeps trying."
 #define ASK_REGISTRAR "Ask the fleet's registrar: a hold can be released, a revocation is permanent."
 #define WITHOUT_PROXY "To go without it, list the validators in no_proxy, and leave out --proxy."
 #define GIVE_LOGIN "Check the user and password in http://USER:PASSWORD@HOST:PORT. The proxy has to offer Basic."
@@ -81,6 +83,10 @@ static const remedy REFUSALS[] = {
     {"revoked", REFUSED, ASK_REGISTRAR},
     {"on-hold", REFUSED, ASK_REGISTRAR},
     {"quota-exceeded", REFUSED, "Wait for the fleet's next period; `run` does so itself."},
+    {"overloaded", NETWORK, MESH_IS_BUSY},
+    {"too-many-requests", NETWORK, MESH_IS_BUSY},
+    {"too-few-validators", NETWORK, MESH_IS_SHORT},
+    {"place-in-doubt", NETWORK, MESH_IS_SHORT},
     {"keys-not-certified", NETWORK, "If this persists, ask the founder to run `swarmkeep mesh certify`."},
     {"plain-routes-off", REFUSED,
      "Ask the operators for `swarmkeep validator init --plain-routes`, or use `swarmkeep`."},

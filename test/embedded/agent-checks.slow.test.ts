@@ -35,7 +35,8 @@ withTool("cmake", "swarmkeep-lite", () =>
       Uint8Array.from(Buffer.from(readFileSync(file("tls/crl.pem"), "utf8").replace(/-----.*-----/g, ""), "base64"));
     const lite = (words: string[], variables = clock(HOUR)): Promise<Ran> =>
       run("env", [...variables, program, ...words, `--data=${file("data")}`, `--proxy=${proxy}`]);
-    const joining = (): Promise<Ran> => lite(["join", `--token-file=${file("token")}`, `--key=${file("key")}`]);
+    const joining = (variables?: string[]): Promise<Ran> =>
+      lite(["join", `--token-file=${file("token")}`, `--key=${file("key")}`], variables);
     const running = (words: string[], variables?: string[]): Promise<Ran> =>
       lite(["run", `--out=${file("tls")}`, ...words], variables);
     const replacing = (path: string, response: Response): void => {
@@ -89,6 +90,53 @@ withTool("cmake", "swarmkeep-lite", () =>
       expect((await expectEnd(joining(), 4, "(code-used)")).stderr).to.match(/^error: \S+:\d+ has refused/);
       replacing(CERTIFICATE, { status: 502, body: new Uint8Array(1_000_000) });
       await expectEnd(joining(), 5, "(http-502)");
+    });
+
+    /** Answers the first `count` requests for a path in place of the mesh. Returns a function that counts all of them. */
+    function failing(path: string, count: number, response: Response): () => number {
+      let asked = 0;
+      mesh.relay = (request, honest) => (request.path.startsWith(path) && ++asked <= count ? response : honest());
+      return () => asked;
+    }
+    const busy = (code: string, seconds: number): Response => ({
+      ...refusal(code),
+      status: 503,
+      headers: `retry-after: ${seconds}`,
+    });
+
+    for (const [cause, path, response] of [
+      ["overloaded validators", CERTIFICATE, busy("overloaded", 5)],
+      ["a limit of its address", "/v1/bundle", busy("too-many-requests", 5)],
+      ["too few validators", CERTIFICATE, busy("too-few-validators", 2)],
+      ["a lost lease", "/v1/time", refusal("place-in-doubt")],
+      ["validators that have fallen silent", CERTIFICATE, LOST],
+      ["a missing time", "/v1/time", LOST],
+    ] as const) {
+      it(`\`join\` waits and repeats after ${cause}, and says so once`, async () => {
+        failing(path, 10, response);
+        const { stdout, stderr } = await expectEnd(joining(), 0);
+        expect(stdout).to.contain("joined as");
+        expect(stderr).to.match(
+          /^the validators are busy or not ready \([a-z-]+\); trying again for up to 5 minutes\n$/,
+        );
+      });
+    }
+
+    it("`join` sleeps for as long as Retry-After says, and ends with advice once five minutes do not suffice", async () => {
+      const asked = failing(CERTIFICATE, Infinity, busy("overloaded", 200));
+      await expectEnd(joining(clock(200)), CLOCK_END_EXIT);
+      const round = asked();
+      await expectEnd(joining(clock(300)), 5, "(overloaded)\n  The validators are busy.");
+      expect(asked()).to.equal(3 * round);
+    });
+
+    it("`join` does not wait after a final refusal, or if it has reached no validator", async () => {
+      replacing(CERTIFICATE, refusal("wrong-code"));
+      await expectEnd(joining(clock(0)), 4, "(wrong-code)");
+      for (const response of [LOST, { ...LOST, status: 503 }]) {
+        replacing("/", response);
+        await expectEnd(joining(clock(0)), 5);
+      }
     });
 
     it("warns once that its fleet is said to expect the P-256 issuer", async () => {

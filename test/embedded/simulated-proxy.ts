@@ -28,7 +28,8 @@ export async function proxyTo(mesh: () => SimulatedMesh): Promise<{ server: Serv
       const { hostname, pathname, search } = new URL(request.url ?? "");
       const seat = Number(/^validator-(\d)/.exec(hostname)?.[1] ?? 0);
       const asked = { seat, path: pathname + search, body: Uint8Array.from(sent) };
-      const { status, body } = mesh().relay(asked, () => mesh().answer(asked));
+      const { status, body, headers = "" } = mesh().relay(asked, () => mesh().answer(asked));
+      for (const [, name = "", value = ""] of headers.matchAll(/^([\w-]+): (.*)$/gm)) response.setHeader(name, value);
       return status === 0
         ? response.destroy()
         : response.writeHead(status, { "content-length": body.length }).end(body);
