@@ -21,6 +21,7 @@
  * `npm run soak -- --registrar`: a generated client as a factory line, and schemathesis (test/e2e/registrar-api.soak.ts).
  * `npm run soak -- --districts`: the page "Districts" with two meshes and a gateway, in a container.
  * `npm run soak -- --small-device`: the vectors and the scenario of swarmkeep-lite on MIPS, under emulation.
+ * `npm run soak -- --crowd`: 300 small agents join four validators that share half a core (test/e2e/crowd.soak.ts).
  * Each prints its report on standard output. The first two run test/e2e/rotations.soak.ts.
  */
 import { spawnSync } from "node:child_process";
@@ -59,6 +60,7 @@ const options = {
   registrar: { type: "boolean" },
   districts: { type: "boolean" },
   "small-device": { type: "boolean" },
+  crowd: { type: "boolean" },
 };
 const {
   upgrade,
@@ -76,6 +78,7 @@ const {
   registrar,
   districts,
   "small-device": smallDevice,
+  crowd,
   ...values
 } = parseArgs({
   options,
@@ -97,6 +100,7 @@ else if (npm) runTests("test/package/advice.soak.ts");
 else if (registrar) registrarApi();
 else if (districts) runTests("test/deploy/districts.soak.ts");
 else if (smallDevice) onMips();
+else if (crowd) runTests("test/e2e/crowd.soak.ts");
 else if (upgrade !== undefined) await upgradeFrom(upgrade);
 else if (upgradeGuide) followUpgradeGuide();
 else if (values.contracts !== undefined) model("contracts", "test/contracts/system/system.slow.test.ts", "SYSTEM");
@@ -144,6 +148,7 @@ async function consortiumLife() {
       registrar,
       districts,
       "small-device": smallDevice,
+      crowd,
     }).find(([, value]) => value !== undefined) ?? [];
   if (other !== undefined) refuse(`--consortium excludes --${other}`);
   await import("./typescript.mjs");
