@@ -1,6 +1,6 @@
 /**
- * Scenario: swarmkeep-lite on the mesh of `up`. `npm run soak -- --small-device` runs it with the program for MIPS, under
- * emulation and a memory cap.
+ * Scenario: swarmkeep-lite on the mesh of `up`, behind Squid as a caching proxy. `npm run soak -- --small-device` runs it
+ * with the program for MIPS, under emulation and a memory cap.
  */
 import { X509Certificate, createPrivateKey } from "node:crypto";
 import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -9,7 +9,9 @@ import { delimiter, dirname, join } from "node:path";
 import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
+import { httpRequest } from "../../src/base/net/http-request.js";
 import { decodeDeviceCertificate } from "../../src/ca/core/x509/x509-leaf.js";
+import { ROUTE_TABLE, portsOf } from "../../src/committee/node/network/route-table.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { follow } from "../docs/guides/follow.js";
 import { SMALL_DEVICES } from "../docs/guides/pages.js";
@@ -23,17 +25,24 @@ import { IS_LONG_RUN } from "../long-run.js";
 import { type Ran, run, withTool } from "../tools.js";
 import { clockAhead } from "./mesh-clock.js";
 import { OWN_CONTEXTS, succeed } from "./processes.js";
+import { Programs } from "./tls-programs.js";
 import { stopEveryUp, up } from "./up-process.js";
 import { eventually } from "./waiting.js";
 
 const FILES = ["tls.key", "tls.crt", "ca.crt", "crl.pem"];
 
-withTool("cmake", "swarmkeep-lite", () =>
+const pemBytes = (text: string): Buffer => Buffer.from(text.replace(/-----.*-----/g, ""), "base64");
+
+withTool("cmake", "swarmkeep-lite", () => withTool("squid", "swarmkeep-lite", scenario));
+
+function scenario(): void {
   describe("a small device", function () {
     this.timeout(600_000);
     let [work, mesh, program] = ["", "", ""];
     const relay = new FaultyRelay();
     let liar: LyingMember;
+    const programs = new Programs();
+    let squid: Awaited<ReturnType<Programs["squid"]>>;
 
     const file = (...names: string[]): string => join(work, ...names);
     const read = (...names: string[]): string => readFileSync(file(...names), "utf8");
@@ -43,7 +52,17 @@ withTool("cmake", "swarmkeep-lite", () =>
         SWARMKEEP_PASSPHRASE: readFileSync(join(mesh, "passphrase"), "utf8").trim(),
       });
 
-    const lite = (name: string, ...words: string[]): Promise<Ran> => run(program, [...words, "--data", file(name)]);
+    /** Completes a command of the agent, whose requests go to Squid unless it names another proxy. */
+    function wordsOf(name: string, words: string[]): string[] {
+      const asks = words[0] === "join" || words[0] === "run";
+      const needsProxy = asks && !words.some((word) => word.startsWith("--proxy="));
+      return [...words, "--data", file(name), ...(needsProxy ? [`--proxy=${squid.address}`] : [])];
+    }
+    const lite = (name: string, ...words: string[]): Promise<Ran> => run(program, wordsOf(name, words));
+    const portOf = (validator: number): number => {
+      const { listen } = JSON.parse(read(`mesh/validators/${validator}/validator.json`)) as { listen: string };
+      return Number(listen.split(":").at(-1));
+    };
     const joining = (name: string): string[] => ["join", "--token-file", file(`${name}.token`)];
     const once = (name: string): string[] => ["run", "--once", "--out", file(name, "tls")];
     /** Repeats a command, as a user or a timer would, until it succeeds with the wanted result. */
@@ -106,10 +125,12 @@ withTool("cmake", "swarmkeep-lite", () =>
       work = await scratchFolder();
       [mesh, program] = [file("mesh"), agentUnderTest(work)];
       liar = new LyingMember(mesh, 2);
+      squid = await programs.squid();
       await up(["--data", mesh, "--rotate", "1d", "--subject", "O=plant", "--uri", "urn:example:*"], liar.environment);
     });
     after(async () => {
       relay.close();
+      await programs.stop();
       await stopEveryUp();
       await removeScratchFolders();
     });
@@ -125,6 +146,45 @@ withTool("cmake", "swarmkeep-lite", () =>
           await own.close();
         }
       });
+    });
+
+    it("more devices than validators get all files through one Squid, and then learn of a revocation", async () => {
+      const names = Array.from({ length: 7 }, (_, i) => `till-${i}`);
+      const stolen = "till-0";
+      await addFleet("shop", ["Serial number", ...names]);
+      for (const name of names) {
+        await until(name, joining(name));
+        await until(name, once(name));
+        await expectUsableFiles(name);
+      }
+      expect(squid.log()).to.match(/TCP_REFRESH_UNMODIFIED\/200 .*\/x509\/mesh\.crt/);
+
+      const { serialNumber } = leafOf(stolen);
+      const hasRevocation = (name: string): boolean =>
+        pemBytes(read(name, "tls/crl.pem")).includes(Buffer.from(serialNumber, "hex"));
+      await as("registrar", "revoke", "--device", stolen, "--yes");
+      for (const name of names.slice(1)) {
+        await until(name, once(name), () => hasRevocation(name));
+        await expectUsableFiles(name);
+      }
+      await eventually("it reports its revocation", async () => {
+        const { code } = await lite(stolen, ...once(stolen));
+        return code === 4 || undefined;
+      });
+    });
+
+    it("Squid asks the validator for each request to a route without TLS, and never has an empty answer", async () => {
+      const paths = Object.entries(ROUTE_TABLE)
+        .filter(([route, row]) => route.startsWith("GET ") && portsOf(row).includes("main-plain"))
+        .map(([route]) => route.slice("GET ".length).replace(":index", "0"));
+      const limits = { agent: false, maximumBytes: 1 << 20, milliseconds: 60_000 } as const;
+      for (const path of [...paths, ...paths, ...paths]) {
+        const target = `http://127.0.0.1:${portOf(1)}${path}`;
+        const { headers, body } = await httpRequest(`http://${squid.address}`, { ...limits, path: target });
+        expect(headers["cache-control"], path).to.equal(headers.etag === undefined ? "no-store" : "no-cache");
+        expect(body, path).not.to.have.length(0);
+      }
+      expect(squid.log()).not.to.match(/_HIT\b|_REFRESH_FAIL_OLD/);
     });
 
     it("writes the same files as `device run` for each profile", async () => {
@@ -183,7 +243,7 @@ withTool("cmake", "swarmkeep-lite", () =>
           for (let code = POWER_CUT_EXIT; code === POWER_CUT_EXIT;) {
             rmSync(file(NAME), { recursive: true });
             if (words !== first) cpSync(file("joined"), file(NAME), { recursive: true });
-            ({ code } = await run("env", [...cutAt(++step), host, ...words, "--data", file(NAME)]));
+            ({ code } = await run("env", [...cutAt(++step), host, ...wordsOf(NAME, words)]));
             if (existsSync(file(NAME, "tls/tls.crt"))) await expectUsableFiles(NAME);
             // Only the network may fail the next start.
             const { code: next, stderr } = await lite(NAME, ...words);
@@ -198,7 +258,7 @@ withTool("cmake", "swarmkeep-lite", () =>
       it("writes nothing to the flash in a check without news", async () => {
         const words = [...once(NAME), "--no-crl"];
         await until(NAME, words);
-        const { code, stderr } = await run("env", [...powerCut(work)(1), hostAgent(), ...words, "--data", file(NAME)]);
+        const { code, stderr } = await run("env", [...powerCut(work)(1), hostAgent(), ...wordsOf(NAME, words)]);
         expect(code, stderr).to.equal(0);
       });
 
@@ -228,9 +288,8 @@ withTool("cmake", "swarmkeep-lite", () =>
     it("joins, renews across a handover and a re-key, and learns of its revocation, through a faulty relay and beside a liar", async () => {
       const NAME = "besieged";
       await addFleet("besieged", ["Serial number", NAME], "--lifetime=60s", "--quota=16");
-      const proxy = `--proxy=${await relay.start()}`;
-      const { listen } = JSON.parse(read("mesh/validators/2/validator.json")) as { listen: string };
-      relay.liar = Number(listen.split(":").at(-1));
+      const proxy = `--proxy=${await relay.start(squid.address)}`;
+      relay.liar = portOf(2);
       liar.begin();
       const committee = async (): Promise<string> => /epoch.*/.exec((await lite(NAME, "status")).stdout)?.[0] ?? "";
       const expectFaults = (): void => {
@@ -306,5 +365,5 @@ withTool("cmake", "swarmkeep-lite", () =>
       await until("small", once("small"), () => certificateOf("small").generation === wanted[0]?.generation);
       for (const [i, name] of ["small", "large"].entries()) expect(certificateOf(name)).to.deep.include(wanted[i]);
     });
-  }),
-);
+  });
+}

@@ -40,6 +40,7 @@ export class FaultyRelay {
    * answer from before `arm`, or a forged refusal.
    */
   liar: number | undefined;
+  #nextProxy: URL | undefined;
   #lies = 0;
   /** The faults since `arm`, by route. */
   readonly faults = new Map<string, string[]>();
@@ -54,8 +55,9 @@ export class FaultyRelay {
       });
   });
 
-  /** Returns the address for `--proxy`. */
-  async start(): Promise<string> {
+  /** Returns the address for `--proxy`. @param nextProxy the address of a proxy between the relay and the validators */
+  async start(nextProxy?: string): Promise<string> {
+    if (nextProxy !== undefined) this.#nextProxy = new URL(`http://${nextProxy}`);
     await once(this.#server.listen(0, "127.0.0.1"), "listening");
     return `127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
@@ -78,7 +80,8 @@ export class FaultyRelay {
     const forward: Forward = async (sent) => {
       const post = { method: "POST", body: sent, headers: { "content-type": "application/cbor" } };
       const limits = { agent: false, maximumBytes: 1 << 20, milliseconds: 60_000 } as const;
-      const answer = await httpRequest(url.href, { ...limits, ...(body.length > 0 && post) });
+      const path = this.#nextProxy === undefined ? route + url.search : url.href;
+      const answer = await httpRequest(this.#nextProxy ?? url, { ...limits, path, ...(body.length > 0 && post) });
       if (answer.status === 200 && !this.#first.has(route)) this.#first.set(route, { status: 200, body: answer.body });
       const news = Object.entries(answer.headers).filter(([name]) => name.startsWith("swarmkeep-"));
       return { status: answer.status, body: answer.body, headers: Object.fromEntries(news) as Record<string, string> };
