@@ -337,33 +337,36 @@ function scenario(): void {
       });
     });
 
-    it("both agents renew by themselves after they were off for a re-key and the weekend", async () => {
-      await addFleet("sleepers", ["Serial number", "small", "large"], "--class=1");
-      const node = (words: string[], clock = {}): Promise<string> =>
-        succeed([...words, "--data", file("large")], clock);
-      await until("small", joining("small"));
-      await until("small", once("small"));
-      await eventually("the Node agent joins", () => node(["device", ...joining("large")]));
-      await eventually("it has its files", () => node(["device", ...once("large")]));
-      const certificateOf = (name: string) => decodeDeviceCertificate(new Uint8Array(leafOf(name).raw));
-      const wanted = ["small", "large"].map(certificateOf).map(({ key, generation }) => ({
-        key,
-        generation: generation + 1,
-        deviceClass: 1,
-      }));
+    // Mocha runs nested suites after plain tests, and this one has to be last: it leaves the mesh's clock ahead.
+    describe("after a weekend", () => {
+      it("both agents renew by themselves after they were off for a re-key and the weekend", async () => {
+        await addFleet("sleepers", ["Serial number", "small", "large"], "--class=1");
+        const node = (words: string[], clock = {}): Promise<string> =>
+          succeed([...words, "--data", file("large")], clock);
+        await until("small", joining("small"));
+        await until("small", once("small"));
+        await eventually("the Node agent joins", () => node(["device", ...joining("large")]));
+        await eventually("it has its files", () => node(["device", ...once("large")]));
+        const certificateOf = (name: string) => decodeDeviceCertificate(new Uint8Array(leafOf(name).raw));
+        const wanted = ["small", "large"].map(certificateOf).map(({ key, generation }) => ({
+          key,
+          generation: generation + 1,
+          deviceClass: 1,
+        }));
 
-      rmSync(file("rekey.json"), { force: true });
-      await decide("rekey");
-      const rekeyed = new RegExp(`generation +${wanted[0]?.generation}\\b`);
-      await eventually("it has new keys", async () => rekeyed.exec(await as("operator", "mesh", "status"))?.[0], 300);
-      await eventually("the root certifies them", () => as("operator", "mesh", "certify"));
-      await stopEveryUp();
-      const monday = clockAhead(3 * 86_400);
-      await up(["--data", mesh, "--rotate", "1d"], monday);
+        rmSync(file("rekey.json"), { force: true });
+        await decide("rekey");
+        const rekeyed = new RegExp(`generation +${wanted[0]?.generation}\\b`);
+        await eventually("it has new keys", async () => rekeyed.exec(await as("operator", "mesh", "status"))?.[0], 300);
+        await eventually("the root certifies them", () => as("operator", "mesh", "certify"));
+        await stopEveryUp();
+        const monday = clockAhead(3 * 86_400);
+        await up(["--data", mesh, "--rotate", "1d"], monday);
 
-      await eventually("the Node agent renews", () => node(["device", ...once("large")], monday), 300);
-      await until("small", once("small"), () => certificateOf("small").generation === wanted[0]?.generation);
-      for (const [i, name] of ["small", "large"].entries()) expect(certificateOf(name)).to.deep.include(wanted[i]);
+        await eventually("the Node agent renews", () => node(["device", ...once("large")], monday), 300);
+        await until("small", once("small"), () => certificateOf("small").generation === wanted[0]?.generation);
+        for (const [i, name] of ["small", "large"].entries()) expect(certificateOf(name)).to.deep.include(wanted[i]);
+      });
     });
   });
 }
