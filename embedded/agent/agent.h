@@ -75,7 +75,7 @@ typedef struct {
   gid_t key_group;           /* that may read tls.key, or NO_GROUP */
   size_t public_key_size;    /* of --key-type, or 0 */
   uint32_t interval_seconds; /* or 0 */
-  size_t list_limit;         /* in bytes */
+  size_t list_limit;         /* in bytes, or 0 */
   proxy_setting proxy;
   bool is_once, has_no_crl, is_verbose;
 } options;
@@ -95,6 +95,20 @@ void options_print_help(void);
 
 #define KEY_NAME "key.pem"
 #define LIST_NAME "crl.der"
+#define PUBLISHED_LIST_NAME "crl.pem"
+#define LIST_LABEL "X509 CRL"
+
+typedef struct {
+  sk_bytes der;        /* a mapping; may be empty */
+  uint64_t generation; /* of the keys that were trusted when it was taken */
+  bool is_outdated;    /* it is of former keys, or older than the slots say, and only better than none */
+  struct {
+    uint64_t generation, entries, rewrite_at;
+  } stored;
+  int write_error;       /* errno, while crl.der lacks it */
+  struct stat published; /* of crl.pem, when that was last found to have it; or zeros */
+  unsigned doublings;    /* of the time for a download */
+} kept_list;
 
 typedef struct {
   const options *given;
@@ -102,11 +116,7 @@ typedef struct {
   bool has_copy_of_state; /* --out has what the data folder lacks */
   bool has_warned_of_state;
   sk_device *device;
-  sk_bytes list;         /* on the heap; may be empty */
-  bool is_list_outdated; /* it is of former keys, or older than the slots say, and only better than none */
-  struct {
-    uint64_t generation, entries, rewrite_at;
-  } stored_list;
+  kept_list list;
   uint64_t work[SK_WORK_SIZE / sizeof(uint64_t)];
 } data_folder;
 
@@ -127,11 +137,42 @@ void data_folder_save(data_folder *it);
 /* Does the same, and says what a restart would lose. */
 void data_folder_save_or_warn(data_folder *it);
 
-/* Takes over a list that the library has just accepted. A failed write is only a warning. */
-void data_folder_keep_list(data_folder *it, sk_bytes *list);
-
 /* Returns the device's identity, which is empty before a token is stored. */
 sk_identity data_folder_identity(const data_folder *it);
+
+/* ---- kept_list.c: the revocation list, of which the agent has one copy in memory ---- */
+
+/* Loads the newer one of crl.der and, in `run`, of crl.pem, and shows it to the library. */
+void kept_list_recall(data_folder *it);
+
+/* Takes over a mapping that the library has just accepted. */
+void kept_list_take(data_folder *it, sk_bytes *list);
+
+/* Writes crl.der if that is due, and if the list leaves room for the other files. Otherwise sets `write_error`. */
+void kept_list_save(data_folder *it);
+void kept_list_save_or_warn(data_folder *it);
+
+/* Returns whether the crl.pem of a folder has the list. */
+bool kept_list_is_in(data_folder *it, int folder);
+
+/* ---- list_download.c: receives a list ---- */
+
+typedef struct {
+  http_sink sink;
+  data_folder *data;
+  spool spool;
+  uint64_t began;
+  bool has_released; /* the kept list has made room */
+  bool lacks_room, is_late;
+  size_t size; /* as announced, or as far as it has arrived */
+} list_download;
+
+/* The download must not move afterwards. */
+void list_download_begin(list_download *it, data_folder *data, size_t limit);
+/* Returns what the sink has got, as a mapping. */
+sk_bytes list_download_content(list_download *it, bool is_complete);
+/* Keeps or releases the content. */
+void list_download_end(list_download *it, sk_bytes *content, bool is_accepted);
 
 /* ---- validity.c: judges whether peers accept the device ---- */
 
@@ -163,8 +204,11 @@ typedef struct {
     unsigned status; /* of the answer */
     char message[1024];
   } obstacle;
-  bool is_list_too_long;
   bool has_reached_mesh; /* an answer has passed the library's checks */
+  /* Why a list has not arrived, if that was not up to the server. */
+  enum { LIST_UNHINDERED, LIST_TOO_LONG, LIST_NO_ROOM, LIST_TOO_SLOW } list_obstacle;
+  size_t list_size;
+  bool skips_lists; /* until the round ends */
 } check;
 
 /* Runs the library until it sleeps. Returns false if it is still busy after the first request that ends too late. */
@@ -183,14 +227,14 @@ typedef struct {
   char text[32];
 } tls_file_names;
 
-/*
- * Creates the folder, so that a wrong path fails at the start. Recalls its list, which can be newer than crl.der, or
- * warns that --no-crl leaves it to expire.
- */
-int tls_folder_prepare(data_folder *it);
+/* Creates the folder, so that a wrong path fails at the start. Warns if --no-crl leaves its list to expire. */
+int tls_folder_prepare(const data_folder *it);
 
-/* Replaces the files that differ from the stored identity and list, and adds them to `changed`. */
-int tls_folder_write(const data_folder *it, tls_files *changed);
+/*
+ * Replaces the files that differ from the stored identity and list, and adds them to `changed`. A list that cannot be
+ * written does not hold back the others, and is only a `list_failure`.
+ */
+int tls_folder_write(data_folder *it, tls_files *changed, int *list_failure);
 
 /* Returns the names, separated by spaces. */
 tls_file_names tls_folder_names(tls_files files);

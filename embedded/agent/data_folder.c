@@ -11,7 +11,6 @@
 #include "agent.h"
 
 #define KEY_FILE_LIMIT 16384
-#define LIST_FILE_LIMIT (64 << 20)
 
 static int not_joined(const options *given) { return report("not-joined", "%s has no device", given->data); }
 
@@ -69,22 +68,6 @@ static int open_device(data_folder *it) {
   return status == SK_OK ? 0 : report_problem(status, "");
 }
 
-static void note_stored_list(data_folder *it) {
-  sk_identity identity = data_folder_identity(it);
-  it->stored_list.generation = identity.generation;
-  it->stored_list.entries = identity.list_entries;
-  it->stored_list.rewrite_at = (identity.list_issued + identity.list_expires) / 2;
-}
-
-/* A list is outdated after a re-key, or after a power cut between the writes of a slot and of crl.der. */
-static void recall_list(data_folder *it) {
-  if (!file_read(it->store.folder, LIST_NAME, LIST_FILE_LIMIT, &it->list)) return;
-  sk_status status = sk_recall_list(it->device, it->list);
-  it->is_list_outdated = status == SK_HEAD_ROLLBACK || status == SK_BAD_SIGNATURE;
-  if (status == SK_OK) note_stored_list(it);
-  else if (!it->is_list_outdated) file_release(&it->list);
-}
-
 /* Only `run` can use a state that is not stored. The key and the token are on disk before anything is sent. */
 static void recall_unsaved(data_folder *it) {
   it->store.may_stay_in_memory = true;
@@ -109,9 +92,7 @@ int data_folder_open(data_folder **opened, const options *given) {
   failure = load_key(&it);
   if (!failure) failure = open_device(&it);
   if (failure || given->command == COMMAND_KEY || given->command == COMMAND_JOIN) return failure;
-  if (data_folder_identity(&it).mesh_id.size == 0) return not_joined(given);
-  if (!given->has_no_crl) recall_list(&it);
-  return 0;
+  return data_folder_identity(&it).mesh_id.size == 0 ? not_joined(given) : 0;
 }
 
 static int choose_key(const options *given, private_key *key) {
@@ -159,7 +140,7 @@ static bool restore_folder(data_folder *it) {
   if (!lacks(it->store.folder, KEY_NAME)) return true;
   it->store.is_unsaved[0] = it->store.slots[0].size > 0;
   it->store.is_unsaved[1] = it->store.slots[1].size > 0;
-  memset(&it->stored_list, 0, sizeof it->stored_list);
+  memset(&it->list.stored, 0, sizeof it->list.stored);
   int folder = folder_create(it->given->data, FOLDER_PRIVATE);
   if (folder < 0) return false;
   if (is_same_folder(folder, it->store.folder)) {
@@ -201,25 +182,6 @@ void data_folder_save_or_warn(data_folder *it) {
                  it->given->data, strerror(it->store.write_error),
                  it->has_copy_of_state ? "a restart with " : "a restart", it->has_copy_of_state ? it->given->out : "",
                  it->has_copy_of_state ? " emptied, as by a boot," : "");
-}
-
-void data_folder_keep_list(data_folder *it, sk_bytes *list) {
-  file_release(&it->list);
-  it->list = *list;
-  *list = (sk_bytes){NULL, 0};
-  it->is_list_outdated = false;
-  /* To spare the flash, new dates alone are written only after half of the stored list's lifetime. */
-  sk_identity identity = data_folder_identity(it);
-  if (identity.generation == it->stored_list.generation && identity.list_entries == it->stored_list.entries &&
-      identity.list_issued < it->stored_list.rewrite_at)
-    return;
-  if (file_replace(it->store.folder, LIST_NAME, (file_content){NULL, &it->list, 1})) {
-    note_stored_list(it);
-    return;
-  }
-  bool previous = report_as_warnings(true);
-  (void)report_file(it->given->data, LIST_NAME, "written");
-  report_as_warnings(previous);
 }
 
 sk_identity data_folder_identity(const data_folder *it) {

@@ -9,7 +9,6 @@
 
 #include "clock.h"
 
-#define LIST_MILLISECONDS 600000
 #define BLOCK_SIZE HTTP_HEAD_LIMIT
 #define STATUS_OK 200
 
@@ -59,6 +58,7 @@ typedef struct {
   uint8_t *data; /* on the heap */
   size_t size, room;
   size_t limit;
+  const http_sink *sink; /* if there is one, it has the data */
 } content;
 
 static const char *reserve(content *it, size_t room) {
@@ -72,6 +72,10 @@ static const char *reserve(content *it, size_t room) {
 static const char *append(content *it, const uint8_t *bytes, size_t size) {
   if (size > it->limit - it->size) return TOO_LONG;
   size_t needed = it->size + size;
+  if (it->sink) {
+    it->size = needed;
+    return it->sink->append(it->sink->context, bytes, size);
+  }
   const char *failure = needed > it->room ? reserve(it, (size_t)least(needed + needed / 2, it->limit)) : NULL;
   if (failure) return failure;
   memcpy(it->data + it->size, bytes, size);
@@ -104,7 +108,7 @@ static const char *receive_head(const http_connection *it, uint8_t *out, size_t 
 /* `start` has arrived together with the head. */
 static const char *receive_body(http_connection *it, const sk_action *request, const http_head *head, sk_bytes start,
                                 content *out) {
-  uint64_t end = clock_milliseconds() + LIST_MILLISECONDS;
+  uint64_t end = clock_milliseconds() + (out->sink ? out->sink->milliseconds : 0);
   http_body body = http_body_begin(head);
   uint8_t block[BLOCK_SIZE];
   memcpy(block, start.data, start.size);
@@ -114,8 +118,7 @@ static const char *receive_body(http_connection *it, const sk_action *request, c
     const char *failure = append(out, block, size);
     if (failure || progress == HTTP_COMPLETE) return failure;
     /* Each byte of a list earns a millisecond, which cannot be saved up. So a slow link succeeds, but no trickle. */
-    if (request->is_list)
-      it->deadline = least(least(it->deadline + size, clock_milliseconds() + request->timeout_ms), end);
+    if (out->sink) it->deadline = least(least(it->deadline + size, clock_milliseconds() + request->timeout_ms), end);
     size = 0;
     failure = receive(it, block, &size, sizeof block);
     /* Where the close is the only end, the library notices a cut, since it verifies the content. */
@@ -123,17 +126,18 @@ static const char *receive_body(http_connection *it, const sk_action *request, c
   }
 }
 
-static const char *receive_answer(http_connection *it, const sk_action *request, http_head *head, http_answer *answer) {
+static const char *receive_answer(http_connection *it, const sk_action *request, const http_sink *sink, http_head *head,
+                                  http_answer *answer) {
   size_t size = 0;
   const char *failure = receive_head(it, answer->head, &size, head);
   bool is_refusal = head->status != 0 && head->status != STATUS_OK;
-  content body = {.limit = is_refusal ? HTTP_REFUSAL_LIMIT : request->answer_limit};
+  content body = {.limit = is_refusal ? HTTP_REFUSAL_LIMIT : request->answer_limit, .sink = is_refusal ? NULL : sink};
   if (!failure && (head->body_size > body.limit || (is_refusal && head->is_web_page))) failure = TOO_LONG;
-  if (!failure) failure = reserve(&body, head->body_size);
+  if (!failure) failure = body.sink ? sink->begin(sink->context, head->body_size) : reserve(&body, head->body_size);
   if (!failure)
     failure = receive_body(it, request, head, (sk_bytes){answer->head + head->size, size - head->size}, &body);
   if (!failure) {
-    answer->response = (sk_response){head->status, head->headers, {body.data, body.size}};
+    answer->response = (sk_response){head->status, head->headers, {body.data, body.data ? body.size : 0}};
     return NULL;
   }
   free(body.data);
@@ -143,7 +147,7 @@ static const char *receive_answer(http_connection *it, const sk_action *request,
   return NULL;
 }
 
-void http_exchange(const sk_action *request, const http_proxy *proxy, http_answer *answer) {
+void http_exchange(const sk_action *request, const http_proxy *proxy, const http_sink *sink, http_answer *answer) {
   answer->response = (sk_response){0};
   http_connection it = {.socket = -1, .deadline = clock_milliseconds() + request->timeout_ms};
   http_head head = {0};
@@ -152,7 +156,7 @@ void http_exchange(const sk_action *request, const http_proxy *proxy, http_answe
   answer->is_connected = it.socket >= 0;
   if (answer->is_connected) {
     const char *failure = send_request(&it, request, proxy);
-    answer->failure = failure ? failure : receive_answer(&it, request, &head, answer);
+    answer->failure = failure ? failure : receive_answer(&it, request, sink, &head, answer);
     http_close(&it, head.status != 0);
   }
   answer->is_web_page = head.status == STATUS_OK && head.is_web_page;

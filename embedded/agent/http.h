@@ -90,7 +90,15 @@ typedef struct {
   uint8_t head[HTTP_HEAD_LIMIT];
 } http_answer;
 
-/* Makes the request of an action, through `proxy` unless that is null. */
-void http_exchange(const sk_action *request, const http_proxy *proxy, http_answer *answer);
+/* Takes the content of a list with the status 200, whose response then has no body. */
+typedef struct {
+  void *context;
+  const char *(*begin)(void *context, size_t size); /* 0 if it is unknown */
+  const char *(*append)(void *context, const uint8_t *bytes, size_t size);
+  uint64_t milliseconds; /* for all of it */
+} http_sink;
+
+/* Makes the request of an action, through `proxy` unless that is null. Only a list has a sink. */
+void http_exchange(const sk_action *request, const http_proxy *proxy, const http_sink *sink, http_answer *answer);
 
 #endif

@@ -8,7 +8,6 @@
 
 #define DEFAULT_DATA "/etc/swarmkeep"
 #define LONGEST_INTERVAL 86400UL
-#define DEFAULT_LIST_LIMIT "512"
 #define GREATEST_LIST_LIMIT 64000UL
 
 static const char *const COMMANDS[] = {"--help", "--version", "key", "join", "run", "status"};
@@ -46,8 +45,7 @@ static const struct {
     {"--once", "", RUN, "run: renew if that is due, write the files, and exit"},
     {"--interval", "TIME", RUN, "run: the time between checks, such as 30s, 10m or 4h"},
     {"--no-crl", "", RUN, "run: fetch no revocation list; only if no program here verifies peers"},
-    {"--max-list", "KB", RUN,
-     "run: the size of the longest list; by default " DEFAULT_LIST_LIMIT ", about 12,000 entries"},
+    {"--max-list", "KB", RUN, "run: refuse a longer list; by default only the free room limits it"},
     {"--proxy", "ADDRESS", JOIN | RUN,
      "join, run: HOST:PORT or http://USER:PASSWORD@HOST:PORT; by default $http_proxy"},
     {"--verbose", "", JOIN | RUN, "join, run: log each request"},
@@ -170,7 +168,7 @@ int options_parse(options *given, int count, char **words) {
   if (name == COMMAND_RUN && !given->out) return report("usage", "`run` needs --out FOLDER");
   if (values[KEY_FILE] && values[KEY_TYPE]) return report("usage", "give --key or --key-type, not both");
   if (values[ONCE] && values[INTERVAL]) return report("usage", "give --once or --interval, not both");
-  failure = parse_list_limit(values[MAX_LIST] ? values[MAX_LIST] : DEFAULT_LIST_LIMIT, &given->list_limit);
+  if (values[MAX_LIST]) failure = parse_list_limit(values[MAX_LIST], &given->list_limit);
   if (!failure && values[KEY_TYPE]) failure = parse_key_type(values[KEY_TYPE], &given->public_key_size);
   if (!failure && values[KEY_GROUP]) failure = parse_group(values[KEY_GROUP], &given->key_group);
   if (!failure && values[INTERVAL]) failure = parse_interval(values[INTERVAL], &given->interval_seconds);

@@ -1,4 +1,5 @@
 /* `run`: keeps the certificate, the list and the files for TLS current. */
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <time.h>
@@ -47,15 +48,19 @@ static int run_hook(agent *it) {
 static int publish(agent *it) {
   const options *given = it->data->given;
   data_folder_save(it->data);
+  /* A failing flash gets a list only once in each check. */
+  if (it->data->list.write_error != EIO) kept_list_save(it->data);
   sk_identity identity = data_folder_identity(it->data);
   if (!validity_has_x509(&identity)) return 0;
   tls_files written = 0;
-  int failure = tls_folder_write(it->data, &written);
+  int list_failure = 0;
+  int failure = tls_folder_write(it->data, &written, &list_failure);
   if (written) printf("wrote %s\n", tls_folder_names(written).text);
   it->changed |= written;
   bool is_repeated = it->is_hook_due && clock_milliseconds() >= it->hook_resumes;
   it->is_hook_due = it->is_hook_due || written;
-  return !failure && given->hook && (written || is_repeated) ? run_hook(it) : failure;
+  if (!failure && given->hook && (written || is_repeated)) failure = run_hook(it);
+  return failure ? failure : list_failure;
 }
 
 /* Returns whether a condition has just begun. */
@@ -83,6 +88,7 @@ static int run_once(agent *it) {
   warn_of_clock(it, &identity);
   if (identity.fleet_expects_twins) validity_warn_of_twins();
   data_folder_save_or_warn(it->data);
+  kept_list_save_or_warn(it->data);
   int failure = publish(it);
   if (failure) return failure;
   failure = validity_check(&identity, !it->data->given->has_no_crl);
@@ -92,7 +98,7 @@ static int run_once(agent *it) {
 /* Publishes the stored files if they are usable, since validators can take minutes to fail. */
 static void restore(agent *it) {
   sk_identity identity = data_folder_identity(it->data);
-  bool lacks_list = it->data->list.size == 0 && !it->data->given->has_no_crl;
+  bool lacks_list = it->data->list.der.size == 0 && !it->data->given->has_no_crl;
   if (identity.expires > validity_now(&identity) && !lacks_list) (void)publish(it);
 }
 
@@ -114,6 +120,7 @@ static void check_and_wait(agent *it) {
   }
   (void)check_report(it->data, &current);
   data_folder_save_or_warn(it->data);
+  kept_list_save_or_warn(it->data);
   (void)publish(it);
   announce_changes(it);
   sk_identity identity = data_folder_identity(it->data);
@@ -135,6 +142,7 @@ int command_run(const options *given) {
   int failure = data_folder_open(&it.data, given);
   if (!failure) failure = tls_folder_prepare(it.data);
   if (failure) return failure;
+  if (!given->has_no_crl) kept_list_recall(it.data);
   if (given->is_once) return run_once(&it);
   report_as_warnings(true);
   restore(&it);

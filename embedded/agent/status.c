@@ -28,6 +28,7 @@ int command_status(const options *given) {
   data_folder *it = NULL;
   int failure = data_folder_open(&it, given);
   if (failure) return failure;
+  kept_list_recall(it);
   sk_identity identity = data_folder_identity(it);
   print_identity(&identity);
   printf("key          %s, not encrypted, in %s/" KEY_NAME "\n",

@@ -9,7 +9,7 @@
 
 /* In the order of their replacement. A server may start as soon as tls.crt exists, so that comes last. */
 enum { KEY, ANCHORS, LIST, CHAIN, FILE_COUNT };
-static const char *const NAMES[FILE_COUNT] = {"tls.key", "ca.crt", "crl.pem", "tls.crt"};
+static const char *const NAMES[FILE_COUNT] = {"tls.key", "ca.crt", PUBLISHED_LIST_NAME, "tls.crt"};
 
 #define MOST_KEPT_KEYS 100
 
@@ -65,19 +65,33 @@ static int share_key(int folder, const char *path, gid_t group) {
   return failure;
 }
 
+/* A long list that cannot fit is not begun, since it would fill the disk or the memory for a while. */
+static int stage_list(int folder, const char *path, file_content list, file_access access) {
+  size_t size = list.parts->size / PEM_LINE_BYTES * PEM_LINE_LENGTH;
+  if (size > SPOOL_SMALL_SIZE && size > room_in_folder(folder))
+    return report("list-no-room", "%s has no room for a new " PUBLISHED_LIST_NAME " of %zu kB", path, size / 1000);
+  return file_stage(folder, NAMES[LIST], list, access) ? 0 : report_file(path, NAMES[LIST], "written");
+}
+
 /* Stages all files before it replaces any, so that a full disk cannot leave a key beside another's certificate. */
-static int replace(int folder, const options *given, const file_content contents[FILE_COUNT], tls_files *changed) {
+static int replace(int folder, const options *given, const file_content contents[FILE_COUNT], tls_files *changed,
+                   int *list_failure) {
   const char *path = given->out;
   file_access access[FILE_COUNT];
   tls_files staged = 0;
   int failure = 0;
   for (int file = 0; file < FILE_COUNT && !failure; file++) {
-    if (contents[file].count == 0 || file_has(folder, NAMES[file], contents[file])) continue;
+    if (file == LIST || contents[file].count == 0 || file_has(folder, NAMES[file], contents[file])) continue;
     access[file] = access_of(folder, path, file);
     if (file == KEY && given->key_group != NO_GROUP)
       access[KEY] = (file_access){(access[KEY].mode & S_IRWXU) | S_IRGRP, access[KEY].user, given->key_group};
     if (file_stage(folder, NAMES[file], contents[file], access[file])) staged |= 1U << file;
     else failure = report_file(path, NAMES[file], "written");
+  }
+  if (!failure && contents[LIST].count > 0) {
+    access[LIST] = access_of(folder, path, LIST);
+    *list_failure = stage_list(folder, path, contents[LIST], access[LIST]);
+    if (!*list_failure) staged |= 1U << LIST;
   }
   if (!failure && staged & 1U << KEY) failure = keep_foreign_key(folder, path);
   for (int file = 0; file < FILE_COUNT; file++) {
@@ -109,41 +123,33 @@ static bool has_list(int folder) {
   return fstatat(folder, NAMES[LIST], &info, 0) == 0 && S_ISREG(info.st_mode);
 }
 
-int tls_folder_write(const data_folder *it, tls_files *changed) {
+int tls_folder_write(data_folder *it, tls_files *changed, int *list_failure) {
   const char *path = it->given->out;
   sk_identity identity = data_folder_identity(it);
   int folder = -1;
   int failure = open_folder(path, &folder);
   if (failure || folder < 0) return failure;
-  bool writes_list = it->list.size > 0 && !(it->is_list_outdated && has_list(folder));
+  bool writes_list =
+      it->list.der.size > 0 && !(it->list.is_outdated && has_list(folder)) && !kept_list_is_in(it, folder);
   uint8_t buffer[KEY_DER_LIMIT];
   sk_bytes key = key_private_der(&it->store.key, buffer);
   file_content contents[FILE_COUNT] = {
       [KEY] = {"PRIVATE KEY", &key, 1},
       [ANCHORS] = {"CERTIFICATE", identity.anchors, identity.anchor_count},
-      [LIST] = {"X509 CRL", &it->list, writes_list ? 1 : 0},
+      [LIST] = {LIST_LABEL, &it->list.der, writes_list ? 1 : 0},
       [CHAIN] = {"CERTIFICATE", identity.chain, identity.chain_count},
   };
-  failure = replace(folder, it->given, contents, changed);
+  failure = replace(folder, it->given, contents, changed, list_failure);
   sodium_memzero(buffer, sizeof buffer);
   close(folder);
   return failure;
 }
 
-static void recall_list(data_folder *it, int folder) {
-  sk_bytes text;
-  if (!file_read(folder, NAMES[LIST], 2 * it->given->list_limit, &text)) return;
-  sk_bytes list = pem_decode((const char *)text.data, "X509 CRL-----", (uint8_t *)text.data, text.size);
-  if (sk_recall_list(it->device, list) == SK_OK) data_folder_keep_list(it, &list);
-  else file_release(&text);
-}
-
-int tls_folder_prepare(data_folder *it) {
+int tls_folder_prepare(const data_folder *it) {
   const options *given = it->given;
   int folder = -1;
   int failure = open_folder(given->out, &folder);
   if (failure || folder < 0) return failure;
-  if (has_list(folder) && !given->has_no_crl) recall_list(it, folder);
   /* The file stays, since a server without it may accept revoked peers. */
   if (has_list(folder) && given->has_no_crl)
     report_warning("crl-not-kept", "%s/crl.pem is no longer updated, and will expire", given->out);

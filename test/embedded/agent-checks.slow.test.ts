@@ -179,8 +179,6 @@ withTool("cmake", "swarmkeep-lite", () =>
       });
 
       it("takes a list only up to --max-list", async () => {
-        replacing(LIST, ok(new Uint8Array(512_001)));
-        await expectEnd(running(["--once"]), 5, "more than 512 kB (list-too-long)");
         replacing(LIST, ok(listWith(40)));
         await expectEnd(running(["--once", "--max-list=1"]), 5, "more than 1 kB (list-too-long)");
         await expectEnd(running(["--once", "--max-list=2"]), 0);

@@ -1,6 +1,7 @@
 /*
  * Preloaded into swarmkeep-lite, replaces its monotonic clock, and ends it with the status 98 after END_SECONDS.
- * Sleeps take no real time, and each connection takes DELAY_SECONDS. After a burst, an answer trickles.
+ * Sleeps take no real time, and each connection takes DELAY_SECONDS. After a burst, an answer trickles,
+ * unless BYTES_PER_SECOND gives the link a steady speed.
  */
 #include <errno.h>
 #include <poll.h>
@@ -43,6 +44,14 @@ int connect(int socket, const struct sockaddr *address, socklen_t size) {
 }
 
 ssize_t recv(int socket, void *out, size_t size, int flags) {
+  if (getenv("BYTES_PER_SECOND")) {
+    ssize_t count = recvfrom(socket, out, size, flags, NULL, NULL);
+    size_t speed = (size_t)atoi(getenv("BYTES_PER_SECOND"));
+    if (count > 0) received += (size_t)count;
+    move_to((struct timespec){now.tv_sec + (time_t)(received / speed), now.tv_nsec});
+    received %= speed;
+    return count;
+  }
   size_t room = received < BURST_BYTES ? BURST_BYTES - received : 1;
   if (received >= BURST_BYTES) move_to((struct timespec){now.tv_sec + SECONDS_PER_BYTE, now.tv_nsec});
   ssize_t count = recvfrom(socket, out, size < room ? size : room, flags, NULL, NULL);

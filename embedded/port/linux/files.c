@@ -10,7 +10,7 @@
 
 #include "linux_port.h"
 
-#define PEM_LINE_BYTES 48
+#define PEM_LINE_SIZE 80
 
 /* Closes a file without changing errno, and returns `result`. */
 static bool closed(int file, bool result) {
@@ -20,8 +20,7 @@ static bool closed(int file, bool result) {
   return result;
 }
 
-/* Returns the number of bytes, which is less than `size` only at the end of the file, or -1. */
-static ssize_t read_fully(int file, uint8_t *out, size_t size) {
+ssize_t file_fill(int file, uint8_t *out, size_t size) {
   size_t done = 0;
   while (done < size) {
     ssize_t count = read(file, out + done, size - done);
@@ -44,7 +43,7 @@ bool file_take(int file, size_t limit, sk_bytes *content) {
   bool is_shorter = fstat(file, &info) == 0 && S_ISREG(info.st_mode) && info.st_size > 0 && info.st_size < (off_t)limit;
   size_t room = is_shorter ? (size_t)info.st_size : limit;
   uint8_t *bytes = malloc(room + 1);
-  ssize_t size = bytes ? read_fully(file, bytes, room + 1) : -1;
+  ssize_t size = bytes ? file_fill(file, bytes, room + 1) : -1;
   if (size < 0 || (size_t)size > room) {
     int error = size < 0 ? errno : EFBIG;
     free(bytes);
@@ -85,7 +84,7 @@ static void put(stream *out, const void *bytes, size_t size) {
 }
 
 static void put_pem(stream *out, const char *label, sk_bytes der) {
-  char line[80];
+  char line[PEM_LINE_SIZE];
   put(out, line, (size_t)snprintf(line, sizeof line, "-----BEGIN %s-----\n", label));
   for (size_t at = 0; at < der.size; at += PEM_LINE_BYTES) {
     size_t size = der.size - at < PEM_LINE_BYTES ? der.size - at : PEM_LINE_BYTES;
@@ -109,10 +108,10 @@ static bool pass_content(int file, file_content content, bool (*take)(int, const
 
 static bool compare_block(int file, const uint8_t *block, size_t size) {
   uint8_t stored[BLOCK_SIZE];
-  return read_fully(file, stored, size) == (ssize_t)size && sodium_memcmp(stored, block, size) == 0;
+  return file_fill(file, stored, size) == (ssize_t)size && sodium_memcmp(stored, block, size) == 0;
 }
 
-static bool write_block(int file, const uint8_t *block, size_t size) {
+bool file_write(int file, const uint8_t *block, size_t size) {
   for (size_t done = 0; done < size;) {
     ssize_t count = write(file, block + done, size - done);
     if (count < 0) return false;
@@ -153,7 +152,7 @@ bool file_stage(int folder, const char *name, file_content content, file_access 
   /* The permissions of one group must not pass to another. */
   if (fchown(file, access.user, access.group) != 0 && fchown(file, (uid_t)-1, access.group) != 0)
     access.mode = (access.mode & 0707) | (access.mode & 07) << 3;
-  if (closed(file, pass_content(file, content, write_block) && fchmod(file, access.mode) == 0 && fsync(file) == 0))
+  if (closed(file, pass_content(file, content, file_write) && fchmod(file, access.mode) == 0 && fsync(file) == 0))
     return true;
   file_discard(folder, name);
   return false;

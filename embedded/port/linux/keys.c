@@ -54,7 +54,8 @@ static bool from_der(private_key *key, const uint8_t *der, size_t size) {
   return false;
 }
 
-sk_bytes pem_decode(const char *text, const char *mark, uint8_t *out, size_t room) {
+/* Decodes the first block of PEM whose first line ends with `mark`, or returns nothing. */
+static sk_bytes pem_decode(const char *text, const char *mark, uint8_t *out, size_t room) {
   const char *line = strstr(text, mark);
   const char *start = line ? line + strlen(mark) : "";
   const char *end = strstr(start, "-----END ");

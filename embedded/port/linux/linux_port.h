@@ -2,6 +2,7 @@
 #ifndef LINUX_PORT_H
 #define LINUX_PORT_H
 
+#include <stdio.h>
 #include <sys/stat.h>
 #include <sys/types.h>
 
@@ -40,10 +41,6 @@ bool key_generate(private_key *key, size_t public_size);
 /* Signs as sk_port.sign does. */
 bool key_sign(const private_key *key, sk_bytes message, uint8_t signature[64]);
 
-/* Decodes the first block of PEM whose first line ends with `mark`, or returns nothing. `out` may be the text itself.
- */
-sk_bytes pem_decode(const char *text, const char *mark, uint8_t *out, size_t room);
-
 /* Reads the first unencrypted key in a text: PKCS#8 or SEC 1, in PEM. */
 bool key_from_pem(private_key *key, const char *text);
 
@@ -76,6 +73,10 @@ bool folder_is_planted(const char *path);
  * `folder` is an open folder or AT_FDCWD. A function that fails sets errno.
  */
 
+/* The content of a line of PEM, and its length with the line feed. */
+#define PEM_LINE_BYTES 48
+#define PEM_LINE_LENGTH 65
+
 typedef struct {
   const char *label; /* writes each part as a block of PEM; without a label, the parts are concatenated */
   const sk_bytes *parts;
@@ -90,6 +91,10 @@ typedef struct {
 
 #define FILE_PRIVATE ((file_access){0600, (uid_t) - 1, (gid_t) - 1})
 #define FILE_PUBLIC ((file_access){0644, (uid_t) - 1, (gid_t) - 1})
+
+/* Returns the number of bytes, which is less than `size` only at the end of the file, or -1. */
+ssize_t file_fill(int file, uint8_t *out, size_t size);
+bool file_write(int file, const uint8_t *block, size_t size);
 
 /* Reads a file onto the heap, with a zero byte after it. "-" is the standard input. EFBIG means more than `limit`. */
 bool file_read(int folder, const char *name, size_t limit, sk_bytes *content);
@@ -110,6 +115,42 @@ void file_discard(int folder, const char *name);
 
 /* Stages and commits a private file. */
 bool file_replace(int folder, const char *name, file_content content);
+
+/* ---- room.c ---- */
+
+/* Return the bytes that are free. Those of a folder in memory are limited by the memory too. */
+uint64_t room_in_memory(void);
+uint64_t room_in_folder(int folder);
+
+bool folder_is_in_memory(int folder);
+
+/* ---- spool.c ---- */
+
+/* A spool has its content in half of the free memory, or else in a file of at most a quarter of a free disk. */
+
+#define SPOOL_FOLDERS 2
+/* This much is always tried. */
+#define SPOOL_SMALL_SIZE 262144
+
+typedef struct {
+  int folders[SPOOL_FOLDERS]; /* for the file; each may be -1 */
+  size_t limit;
+  int file; /* -1 at first */
+  uint8_t *memory;
+  size_t size, room;
+} spool;
+
+/* Both return false if there is no room. A size of 0 is unknown. */
+bool spool_begin(spool *it, size_t size);
+bool spool_append(spool *it, const uint8_t *bytes, size_t size);
+/* Does both with the first block of PEM in a text, up to its first invalid line. A line has at most 125 characters. */
+bool spool_decode_pem(spool *it, FILE *text);
+/* Ends any spool. Returns its content as a mapping, or nothing. */
+sk_bytes spool_end(spool *it);
+
+/* Returns the content of an open file that only this account writes, or nothing. */
+sk_bytes mapping_of_file(int file, size_t size);
+void mapping_release(sk_bytes *mapping);
 
 /* ---- store.c ---- */
 

@@ -194,12 +194,16 @@ static bool pem_key(sk_bytes input) {
   return key_from_pem(&key, (const char *)fuzz_joined(input, SK_TEXT("\0")).data);
 }
 
-/* The agent decodes its kept list in place. */
 static bool pem_list(sk_bytes input) {
-  const sk_bytes text = fuzz_joined(input, SK_TEXT("\0"));
-  const sk_bytes list = pem_decode((const char *)text.data, "X509 CRL-----", (uint8_t *)text.data, input.size);
+  FILE *text = input.size > 0 ? fmemopen((void *)input.data, input.size, "r") : NULL;
+  if (!text) return false;
+  spool decoded = {.folders = {-1, -1}, .limit = input.size, .file = -1};
+  const bool has_room = spool_decode_pem(&decoded, text);
+  (void)fclose(text);
+  sk_bytes list = spool_end(&decoded);
   fuzz_touch(list);
-  return list.size > 0;
+  mapping_release(&list);
+  return has_room && decoded.size > 0;
 }
 
 const fuzz_target parser_targets[] = {
