@@ -122,7 +122,9 @@ static void end_round(sk_device *device, unsigned task) {
   note_failure(progress, 0, SK_UNREACHABLE, SK_NONE);
   if (tasks[task]->give_up != NULL) tasks[task]->give_up(device);
   /* Refusals have given their own hints, except those of the time. */
-  if ((progress->problem != SK_REFUSED || task == TASK_TIME) && !tasks[task]->is_optional) sk_want_bundle(device);
+  const bool is_explained =
+      progress->problem == SK_STORAGE_FAILED || (progress->problem == SK_REFUSED && task != TASK_TIME);
+  if (!is_explained && !tasks[task]->is_optional) sk_want_bundle(device);
   const bool is_listed = task == TASK_CERTIFICATE && device->state.standing == SK_STANDING_LISTED;
   const uint64_t pause = sk_min((uint64_t)FIRST_PAUSE_SECONDS << sk_min(progress->failures, PAUSE_DOUBLINGS),
                                 is_listed ? LISTED_PAUSE_SECONDS : LONGEST_PAUSE_SECONDS);
@@ -250,6 +252,11 @@ sk_status sk_answer(sk_device *device, uint64_t now_ms, const sk_response *respo
     if (refusal.code.size == 0) refusal.code = code_of_status(response->status, SK_WRITER(memory));
     note_wait(session, response->headers);
     if (task->refused != NULL && task->refused(device, &refusal)) progress->tried = 0;
+  }
+  if (result == SK_STORAGE_FAILED) {
+    /* The answer was valid, and no other server can mend the flash. The round ends with this problem. */
+    progress->tried = UINT64_MAX;
+    progress->lead = 0;
   }
   if (result == SK_OK) progress->answers++;
   else note_failure(progress, session->server, result, refusal.code);

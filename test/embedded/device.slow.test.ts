@@ -562,6 +562,19 @@ describe("a device of the C library", () => {
       expect((await call("open", true, WORK_BYTES)).code).to.equal("wrong-key");
     });
 
+    it("a device asks no further validator after a failed write, and renews once it can write", async () => {
+      await joined();
+      await call("cut", 0, 0);
+      mesh.milliseconds += 20 * HOUR * 1000;
+      mesh.requests.length = 0;
+      expect(await mesh.run()).to.equal("storage-failed");
+      const paths = mesh.requests.map(({ path }) => path);
+      expect(paths.filter((path) => path === "/v1/certificate")).to.have.length(1);
+      expect(paths.slice(paths.indexOf("/v1/certificate")).join()).not.to.contain(BUNDLE);
+      await call("cut", 1_000, 0);
+      expect([await mesh.run(10), mesh.issued.size]).to.deep.equal(["ok", 2]);
+    });
+
     it("learns of its revocation and of new entries while it cannot write, and stores them later", async () => {
       await joined();
       const before = await notes();
