@@ -233,9 +233,9 @@ withTool("cmake", "swarmkeep-lite", () =>
       });
 
       it("repeats a failing hook with pauses that double up to 15 minutes", async () => {
-        // The hook runs at 0, 30, 90, 210, 450, 930, 1,830 and 2,730 s.
+        // The hook runs at 0, 30, 90, 210, 450, 930, 1,830 and 2,730 s. Checks can delay each run by up to 30 s.
         await checkAfter(0);
-        const { stderr } = await running(["--hook=false"], clock(2_800));
+        const { stderr } = await running(["--hook=false"], clock(3_000));
         expect(stderr.match(/hook-failed/g)).to.have.length(8);
       });
 

@@ -73,7 +73,7 @@ withTool("cmake", "swarmkeep-lite", () =>
         // The hook runs at the start, and after the list that has changed the state.
         const hook = `if [ -e full ]; then ${mend}; else touch full; ${spoil}; fi; true`;
         router.mesh.relay = (_, honest) => {
-          if (fs.existsSync(router.file("full"))) router.mesh.isListed = true;
+          if (fs.existsSync(router.file("full"))) Object.assign(router.mesh, { isListed: true, milliseconds: 60_000 });
           return honest();
         };
         const { stdout, stderr } = await router.mounted(
