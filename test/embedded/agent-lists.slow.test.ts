@@ -124,7 +124,11 @@ withTool("cmake", "swarmkeep-lite", () =>
       it("a list that is too long for the memory goes through a disk, but not through a small flash", async () => {
         const list = serveEntries(20_000);
         const once = `${FAST}; ${memory(1_000)} && lite run --out tls --once`;
-        await expectEnd(router.mounted(`${SMALL_FLASH} && ${tmpfs("tls", "10m")} && ${once}`), 3, "(list-no-room)");
+        await expectEnd(
+          router.mounted(`${SMALL_FLASH} && ${tmpfs("tls", "10m")} && ${once}`),
+          3,
+          "lacks the memory (list-no-room)",
+        );
         await expectEnd(router.mounted(once), 0);
         expect(isPublished(list)).to.equal(true);
         serve(undefined);
@@ -140,7 +144,7 @@ withTool("cmake", "swarmkeep-lite", () =>
         const used = (bytes: number): string => `printf 'anon ${bytes}\\nfile 900000\\n' > /sys/fs/cgroup/memory.stat`;
         const script = (bytes: number): string =>
           `${FAST}; ${SMALL_FLASH} && ${tmpfs("tls", "10m")} && ${group} && ${used(bytes)} && lite run --out tls --once`;
-        await expectEnd(router.mounted(script(8 * MB)), 3, "(list-no-room)");
+        await expectEnd(router.mounted(script(8 * MB)), 3, "lacks the memory (list-no-room)");
         await expectEnd(router.mounted(script(7 * MB - MB / 2)), 0);
       });
 
