@@ -97,13 +97,18 @@ void sk_review_standing(sk_device *device) {
     device->session.standing_due_ms = 0;
 }
 
-/* Makes the list due, unless the device's list is known to have this root, or is later than its head. */
+/*
+ * Makes the list due if it is older than this head; if it is known to have the same root, only after the keeping time.
+ * The pause since its download does not show its age after an outage, or after a jump of the members' clock.
+ */
 static void compare_root(sk_device *device, const sk_proof *proof) {
   sk_session *session = &device->session;
   const bool is_same = sk_equal(proof->root, SK_ARRAY(session->root));
-  session->has_list_of_root = (is_same && session->has_list_of_root) || device->list.issued == proof->head.issued;
+  const uint64_t issued = device->state.list.issued; /* 0 once the time has shown it to be from the future */
+  session->has_list_of_root = (is_same && session->has_list_of_root) || issued == proof->head.issued;
   memcpy(session->root, proof->root.data, sizeof session->root);
-  if (!session->has_list_of_root && device->list.issued < proof->head.issued) session->list_due_ms = 0;
+  const uint32_t keeping = session->has_list_of_root ? times_of(proof->head).keeping : 0;
+  if (issued + keeping < proof->head.issued) session->list_due_ms = 0;
 }
 
 static sk_status standing_take(sk_device *device, sk_bytes body) {

@@ -159,6 +159,28 @@ describe("the checks of a small device", () => {
       await expectLearnt(4 * MINUTE, PEER, OTHER_PEER);
     });
 
+    it("a small server replaces the list of an outage with its next check after it", async () => {
+      await joined("server");
+      const since = mesh.now;
+      lagOf = () => mesh.now - since;
+      while (count(LIST) === 0) await mesh.run(HOUR / 2);
+      await mesh.run(HOUR / 2);
+      lagOf = () => 0;
+      await mesh.run(4 * MINUTE);
+      expect(await listDate()).to.be.above(mesh.now - HOUR);
+    });
+
+    it("a small server replaces its list from the future once the mesh has gone back after a jump", async () => {
+      await joined("server");
+      let jump = 2 * DAY;
+      Object.defineProperty(mesh, "now", { get: () => NOW + jump + Math.floor(mesh.milliseconds / 1_000) });
+      await mesh.run(10 * MINUTE);
+      expect(await listDate()).to.be.above(NOW + DAY);
+      jump = 0;
+      await mesh.run(10 * MINUTE);
+      expect(await listDate()).to.be.at.most(mesh.now);
+    });
+
     it("a small server renews its list although it gets no proof", async () => {
       await joined("server");
       lagOf = ({ path }) => (path.startsWith(PROOF) ? Infinity : 0);
