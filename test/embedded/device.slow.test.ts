@@ -151,7 +151,7 @@ describe("a device of the C library", () => {
         mesh.bundle = bundle({ list: committeeAt(FIRST, mesh.now) });
         return { ...honest(), headers: request.seat === 1 ? "Swarmkeep-Roots: 7\r\nswarmkeep-company: 9\r\n" : "" };
       };
-      expect(await mesh.run(3 * DAY)).to.equal("ok");
+      for (let day = 0; day < 3; day++) expect(await mesh.run(DAY)).to.equal("ok");
       expect(mesh.issued.size).to.be.within(5, 6);
       expect((await identity()).leaf?.expires).to.be.above(mesh.now + 8 * HOUR - 1);
       expect((await writes()) - before).to.be.at.most(9);
