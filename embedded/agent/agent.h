@@ -67,21 +67,35 @@ bool proxy_resembles_login(const char *word);
 
 #define NO_GROUP ((gid_t) - 1)
 
-typedef enum { COMMAND_HELP, COMMAND_VERSION, COMMAND_KEY, COMMAND_JOIN, COMMAND_RUN, COMMAND_STATUS } command;
+typedef enum {
+  COMMAND_HELP,
+  COMMAND_VERSION,
+  COMMAND_KEY,
+  COMMAND_JOIN,
+  COMMAND_RUN,
+  COMMAND_SIGN,
+  COMMAND_STATUS
+} command;
 
 typedef struct {
   command command;
-  const char *data, *out, *token_file, *key_file, *hook;
+  const char *data, *out, *token_file, *key_file, *hook, *content_file, *audience;
   gid_t key_group;           /* that may read tls.key, or NO_GROUP */
   size_t public_key_size;    /* of --key-type, or 0 */
   uint32_t interval_seconds; /* or 0 */
+  uint32_t grace_seconds;    /* or 0 */
   size_t list_limit;         /* in bytes, or 0 */
   proxy_setting proxy;
-  bool is_once, has_no_crl, is_verbose;
+  bool is_once, has_no_crl, is_offline, is_verbose;
 } options;
 
 int options_parse(options *given, int count, char **words);
 void options_print_help(void);
+
+/* ---- token_file.c ---- */
+
+/* Reads a file with one join token onto the heap, as UTF-8. "-" is the standard input. */
+int token_file_read(const char *path, sk_bytes *content);
 
 /* ---- data_folder.c ---- */
 
@@ -91,6 +105,7 @@ void options_print_help(void);
  *     key.pem            the private key, PKCS#8, unencrypted; written once
  *     state.0, state.1   the library's slots
  *     crl.der            a revocation list with the newest entries
+ *     proof.bin          the time and the proof of own_proof.c
  */
 
 #define KEY_NAME "key.pem"
@@ -121,8 +136,8 @@ typedef struct {
 } data_folder;
 
 /*
- * Opens the process's one data folder. `key` and `join` create it, and all commands but `status` lock it until the
- * process ends. `run` and `status` need a device that has stored a token.
+ * Opens the process's one data folder. `key` and `join` create it, and all commands but `sign` and `status` lock it
+ * until the process ends. The other three need a device that has stored a token.
  */
 int data_folder_open(data_folder **opened, const options *given);
 
@@ -176,6 +191,9 @@ void list_download_end(list_download *it, sk_bytes *content, bool is_accepted);
 
 /* ---- validity.c: judges whether peers accept the device ---- */
 
+/* The machine's clock counts as wrong beyond this. */
+#define CLOCK_TOLERANCE_SECONDS 60
+
 /* Returns the validators' time, or the machine's if they have not given one. */
 uint64_t validity_now(const sk_identity *identity);
 
@@ -216,6 +234,11 @@ bool check_continue(data_folder *it, check *current, uint32_t milliseconds);
 /* Reports what was due, and has failed or is unfinished. */
 int check_report(const data_folder *it, const check *ended);
 
+/* ---- own_proof.c ---- */
+
+/* Gives the library a time and the device's revocation proof. Succeeds without a proof only with --offline. */
+int own_proof_provide(data_folder *data);
+
 /* ---- tls_folder.c ---- */
 
 /* The files for TLS software, as `swarmkeep device run` writes them (docs/protocol/agent.md, section 7). */
@@ -249,11 +272,12 @@ int hook_run(const char *script, const char *folder, const char *changed);
 /* Ends a running hook. Safe in a signal handler. */
 void hook_stop(void);
 
-/* ---- key.c, join.c, run.c, status.c ---- */
+/* ---- key.c, join.c, run.c, sign.c, status.c ---- */
 
 int command_key(const options *given);
 int command_join(const options *given);
 int command_run(const options *given);
+int command_sign(const options *given);
 int command_status(const options *given);
 
 #endif

@@ -22,6 +22,7 @@ static int claim_folder(const options *given, int folder) {
     return report("file-exposed", "another user can write to %s, and so choose whom the device trusts", given->data);
   if (fstatat(folder, KEY_NAME, &info, 0) == 0 && (info.st_mode & (S_IRWXG | S_IRWXO) || is_of_stranger(&info)))
     return report("file-exposed", "another user has access to %s/" KEY_NAME, given->data);
+  if (given->command == COMMAND_SIGN) return 0;
   /* The kernel holds this lock, so it costs no write and cannot outlast a crash. */
   if (flock(folder, LOCK_EX | LOCK_NB) == 0) return 0;
   return errno == EWOULDBLOCK ? report("folder-locked", "%s is in use by another swarmkeep-lite", given->data)
@@ -55,7 +56,9 @@ static int load_key(data_folder *it) {
 static int open_device(data_folder *it) {
   const options *given = it->given;
   sk_options settings = {.wants_list = given->command == COMMAND_RUN && !given->has_no_crl,
-                         .interval_seconds = given->interval_seconds};
+                         .interval_seconds = given->interval_seconds,
+                         .wants_neighbours = given->command == COMMAND_SIGN,
+                         .only_signs = given->command == COMMAND_SIGN};
   sk_status status = sk_open(&it->device, &it->store.port, &settings, it->work, sizeof it->work);
   bool needs_key = status == SK_KEY_FAILED || (status == SK_OK && data_folder_identity(it).mesh_id.size > 0);
   if (needs_key && it->store.key.public_size == 0)

@@ -17,8 +17,11 @@ static volatile sig_atomic_t is_late;
 
 static void become_hook(const char *script, const char *folder, const char *changed) {
   (void)setpgid(0, 0);
-  (void)signal(SIGPIPE, SIG_DFL);
-  (void)signal(SIGXFSZ, SIG_DFL);
+  /* Ignored and blocked signals outlast exec, also in a server that the hook starts. */
+  for (int number = 1; number < NSIG; number++) (void)signal(number, SIG_DFL);
+  sigset_t none;
+  (void)sigemptyset(&none);
+  (void)sigprocmask(SIG_SETMASK, &none, NULL);
   const char *absolute = realpath(folder, NULL);
   int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
   if (nothing >= 0) (void)dup2(nothing, STDIN_FILENO);

@@ -1,5 +1,4 @@
 /* `join`: stores a token, and gets the first certificate. After a failure, a repetition or `run` goes on from there. */
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,8 +6,6 @@
 
 #include "agent.h"
 #include "clock.h"
-
-#define TOKEN_FILE_LIMIT 65536
 
 static int store_token(const options *given, data_folder **opened, sk_bytes token) {
   int failure = data_folder_open(opened, given);
@@ -22,7 +19,7 @@ static int store_token(const options *given, data_folder **opened, sk_bytes toke
   if (is_key_new && (status == SK_TOKEN_DAMAGED || status == SK_WRONG_KEY))
     (void)unlinkat(it->store.folder, KEY_NAME, 0);
   if (status == SK_TOKEN_DAMAGED)
-    return report("join-token-cut", "%s has a cut or mistyped join token, or none, or several", given->token_file);
+    return report("join-token-cut", "%s has a cut or mistyped join token", given->token_file);
   if (status == SK_TOKEN_FOREIGN)
     return report("join-token-foreign", "%s holds device %" PRIu64 ", but the token belongs to another", given->data,
                   data_folder_identity(it).index);
@@ -69,10 +66,10 @@ static void ask_patiently(data_folder *it, check *current) {
 
 int command_join(const options *given) {
   sk_bytes text;
-  if (!file_read(AT_FDCWD, given->token_file, TOKEN_FILE_LIMIT, &text))
-    return report_file(given->token_file, NULL, "read");
+  int failure = token_file_read(given->token_file, &text);
+  if (failure) return failure;
   data_folder *it = NULL;
-  int failure = store_token(given, &it, text);
+  failure = store_token(given, &it, text);
   file_release(&text);
   if (failure) return failure;
   check first = {0};

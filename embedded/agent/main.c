@@ -29,6 +29,9 @@ int main(int count, char **words) {
     case COMMAND_RUN:
       failure = command_run(&given);
       break;
+    case COMMAND_SIGN:
+      failure = command_sign(&given);
+      break;
     case COMMAND_STATUS:
       failure = command_status(&given);
       break;

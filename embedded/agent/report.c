@@ -29,8 +29,10 @@ static const remedy OWN[] = {
     {"usage", USAGE, "See `swarmkeep-lite --help`."},
     {"not-joined", USAGE,
      "Run `swarmkeep-lite join --token-file FILE` first, or select the device's folder with --data."},
+    {"bad-join-token", USAGE, "Give a text file with only this device's token or row, from `swarmkeep fleet add`."},
     {"join-token-cut", USAGE, "Copy this device's whole token or row from tokens.csv again, as one line."},
     {"join-token-foreign", USAGE, "Give this device's token, or choose another folder with --data."},
+    {"input-too-large", USAGE, "Sign a hash of the content instead, or split it."},
     {"bad-key", USAGE, "Give a P-256 or Ed25519 key as `openssl pkey` writes it, without a passphrase."},
     {"wrong-key", USAGE, "Give the listed key with --key and an empty folder, or use the token of this device's key."},
     {"key-exists", USAGE,
@@ -43,6 +45,7 @@ static const remedy OWN[] = {
     {"file-missing", MACHINE, "Check the path."},
     {"file-forbidden", MACHINE, "Give the agent's account access to that path, on a writable file system."},
     {"file-exposed", MACHINE, "If you trust its content, give it to the agent's account, with mode 0700 or 0600."},
+    {"not-a-file", MACHINE, "Give a file in this folder."},
     {"file-too-large", MACHINE, "Check that the path refers to the right file."},
     {"disk-full", MACHINE, "Free some space; data stored earlier is not affected."},
     {"file-error", MACHINE, "Check the path, the disk and the system log."},
@@ -60,6 +63,7 @@ static const remedy OWN[] = {
      "If this persists, new group keys wait for `swarmkeep mesh certify`, or the fleet has no X.509."},
     {"twins-missing", REFUSED, "Ask the fleet's registrar. If its peers accept only P-256, use the agent `swarmkeep`."},
     {"revoked", REFUSED, ASK_REGISTRAR},
+    {"expired", REFUSED, "Keep `swarmkeep-lite run` running, which renews the certificate."},
     {"tls-files-invalid", NETWORK, "Repeat `join` if it has failed. Otherwise `run` names the cause in a warning."},
     {"unreachable", NETWORK,
      "Check the network, and that the validators run Swarmkeep 0.7.0 or later, with their routes without TLS."},
@@ -140,6 +144,7 @@ void report_warning(const char *code, const char *format, ...) {
 
 static const char *code_of(int error) {
   if (error == ENOENT) return "file-missing";
+  if (error == EISDIR) return "not-a-file";
   if (error == EFBIG) return "file-too-large";
   if (error == ENOSPC || error == EDQUOT) return "disk-full";
   return error == EACCES || error == EPERM || error == EROFS ? "file-forbidden" : "file-error";

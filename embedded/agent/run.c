@@ -11,7 +11,6 @@
 /* The agent compares its files this often, both between checks and during a long one. */
 #define REPAIR_MILLISECONDS 30000
 #define LONGEST_HOOK_PAUSE 900000
-#define CLOCK_TOLERANCE_SECONDS 60
 
 typedef struct {
   data_folder *data;
@@ -29,6 +28,27 @@ static volatile sig_atomic_t is_service;
 static void stop(int number) {
   hook_stop(); /* NOLINT(bugprone-signal-handler,cert-sig30-c,cert-msc54-cpp): it only calls kill */
   _exit(is_service ? 0 : 128 + number);
+}
+
+static sigset_t only_hangup(void) {
+  sigset_t signals;
+  (void)sigemptyset(&signals);
+  (void)sigaddset(&signals, SIGHUP);
+  return signals;
+}
+
+/*
+ * Waits for SIGHUP, and then makes all checks and a failed hook due. The signal is always blocked, so it interrupts no
+ * request, and stays pending until this call.
+ */
+static bool takes_hangup(agent *it, uint64_t milliseconds) {
+  sigset_t signals = only_hangup();
+  struct timespec pause = {(time_t)(milliseconds / 1000), (long)(milliseconds % 1000) * 1000000};
+  if (sigtimedwait(&signals, NULL, &pause) != SIGHUP) return false;
+  puts("checking now, after SIGHUP");
+  sk_check_now(it->data->device);
+  it->hook_resumes = 0;
+  return true;
 }
 
 static int run_hook(agent *it) {
@@ -110,6 +130,17 @@ static void announce_changes(agent *it) {
   if (begins(&it->is_listed, identity.standing == SK_STANDING_LISTED)) (void)validity_check_standing(&identity);
 }
 
+/* Repairs the files meanwhile. The kernel does not count a suspension in one wait, so none is long. */
+static void wait_until(agent *it, uint64_t end) {
+  for (;;) {
+    uint64_t now = clock_milliseconds();
+    uint64_t left = end > now ? end - now : 0;
+    if (takes_hangup(it, left < REPAIR_MILLISECONDS ? left : REPAIR_MILLISECONDS) || left <= REPAIR_MILLISECONDS)
+      return;
+    (void)publish(it);
+  }
+}
+
 /* Does what is due, and waits until more is. On a slow link something is always due, so the library never sleeps. */
 static void check_and_wait(agent *it) {
   check current = {0};
@@ -117,6 +148,7 @@ static void check_and_wait(agent *it) {
   while (!check_continue(it->data, &current, REPAIR_MILLISECONDS) && clock_milliseconds() < end) {
     restore(it);
     announce_changes(it);
+    (void)takes_hangup(it, 0);
   }
   (void)check_report(it->data, &current);
   data_folder_save_or_warn(it->data);
@@ -126,16 +158,13 @@ static void check_and_wait(agent *it) {
   sk_identity identity = data_folder_identity(it->data);
   if (begins(&it->lacks_x509, identity.compact.size > 0 && !validity_has_x509(&identity)))
     report_warning("no-x509", "the device lacks its X.509 certificate, or the mesh's, so TLS fails");
-  if (current.action.kind != SK_SLEEP) return;
-  while (clock_milliseconds() + REPAIR_MILLISECONDS < current.action.until_ms) {
-    clock_sleep_until(clock_milliseconds() + REPAIR_MILLISECONDS);
-    (void)publish(it);
-  }
-  clock_sleep_until(current.action.until_ms);
+  wait_until(it, current.action.kind == SK_SLEEP ? current.action.until_ms : 0);
 }
 
 int command_run(const options *given) {
   is_service = !given->is_once;
+  sigset_t hangup = only_hangup();
+  (void)sigprocmask(SIG_BLOCK, &hangup, NULL);
   (void)signal(SIGTERM, stop);
   (void)signal(SIGINT, stop);
   agent it = {.is_hook_due = true};

@@ -199,6 +199,8 @@ typedef struct {
   bool wants_neighbours;
   /* Whether to have the compact certificate signed with the BLS key from the next renewal on, as contracts require. */
   bool wants_bls_certificate;
+  /* Whether to ask only for the time and the standing, since another program renews the same state. */
+  bool only_signs;
 } sk_options;
 
 /* A work area of this size suffices for all that is valid. 6 kB suffice for a token of up to 2,000 characters. */
@@ -287,6 +289,9 @@ sk_status sk_answer(sk_device *device, uint64_t now_ms, const sk_response *respo
  * flash, the slots record a list's date only when its entries change. The list may have expired.
  */
 sk_status sk_recall_list(sk_device *device, sk_bytes list);
+
+/* Makes the standing and the list due, and ends the pauses after failures. Call it between requests, then sk_next. */
+void sk_check_now(sk_device *device);
 
 /* ---- The identity ---- */
 
@@ -397,6 +402,12 @@ sk_status sk_present(sk_device *device, sk_bytes challenge, const char *audience
 sk_status sk_verify_presentation(sk_device *device, uint64_t now_ms, const sk_policy *policy, sk_bytes challenge,
                                  sk_bytes presentation, sk_neighbour *neighbour);
 
+/*
+ * Takes `seconds` as the members' time at `now_ms`, in place of asking them. Only with sk_options.only_signs, and not
+ * for verifying: the receiver judges a message's time by its own clock.
+ */
+void sk_recall_time(sk_device *device, uint64_t now_ms, uint64_t seconds);
+
 /* Signs `content`, which must lie outside `out`. Needs the members' time (SK_NO_TIME). */
 sk_status sk_sign_message(sk_device *device, uint64_t now_ms, const char *audience, sk_bytes content, uint8_t *out,
                           size_t capacity, sk_bytes *message);
@@ -410,6 +421,9 @@ sk_status sk_verify_message(sk_device *device, uint64_t now_ms, const sk_policy 
  * That is this device, unless it has no proof of its own under that head.
  */
 sk_status sk_get_proof(sk_device *device, uint8_t *out, size_t capacity, sk_bytes *proof, uint64_t *index);
+
+/* Returns the end of the device's own proof, which its presentations and messages carry, or 0 without one. */
+uint64_t sk_proof_expires(const sk_device *device);
 
 /*
  * Takes the revocation proof of the device `index` from anybody. A newer head becomes the one that neighbours are held

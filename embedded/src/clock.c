@@ -5,6 +5,15 @@ uint64_t sk_now(const sk_device *device) {
   return device->session.has_time ? (2 * device->now_ms + (uint64_t)device->session.clock_offset) / 2000 : 0;
 }
 
+void sk_recall_time(sk_device *device, uint64_t now_ms, uint64_t seconds) {
+  if (!device->options.only_signs) return;
+  device->now_ms = now_ms;
+  /* The middle of that second, in half milliseconds. */
+  device->session.clock_offset = (int64_t)(2000 * seconds + 1000 - 2 * now_ms);
+  device->session.has_time = true;
+  device->session.time_due_ms = SK_NEVER;
+}
+
 uint64_t sk_now_at_least(const sk_device *device) {
   return device->session.has_time ? sk_now(device) : sk_max(device->state.saved_at, device->trust.committee.issued);
 }

@@ -179,6 +179,8 @@ void sk_put_own_proof(const sk_device *device, sk_writer *writer) {
   put_proof(writer, own);
 }
 
+uint64_t sk_proof_expires(const sk_device *device) { return own_proof(device).head.expires; }
+
 sk_status sk_get_proof(sk_device *device, uint8_t *out, size_t capacity, sk_bytes *proof, uint64_t *index) {
   *proof = SK_NONE;
   if (!sk_wants_neighbours(device)) return SK_BAD_CALL;

@@ -32,6 +32,7 @@ static uint64_t due_ms(const sk_device *device, unsigned task) {
   const bool has_trust = device->trust.encoded.size > 0 && !device->state.follows_token;
   const bool is_current = device->session.has_time && sk_trust_dates(device) == SK_OK;
   if (tasks[task] == NULL || (task > TASK_BUNDLE && !has_trust) || (task > TASK_TIME && !is_current)) return SK_NEVER;
+  if (SK_WITH_NEIGHBOURS && device->options.only_signs && task != TASK_TIME && task != TASK_STANDING) return SK_NEVER;
   return tasks[task]->due(device);
 }
 

@@ -1,4 +1,4 @@
-/* Opens a device, and gives it a token. */
+/* Opens a device, gives it a token, and brings its next check forward. */
 #include "device.h"
 
 enum { SMALLEST_BUFFER = 1024 };
@@ -71,4 +71,9 @@ sk_status sk_join(sk_device *device, sk_bytes token, sk_key key) {
   const sk_status status = take_token(device, token, &content, key);
   sk_wipe(content.data, content.size);
   return status;
+}
+
+void sk_check_now(sk_device *device) {
+  device->session.standing_due_ms = device->session.list_due_ms = 0;
+  for (unsigned task = 0; task < TASK_COUNT; task++) device->session.progress[task].resumes_ms = 0;
 }

@@ -22,9 +22,10 @@ withTool("cmake", "swarmkeep-lite", () =>
     /** Every request ends here. */
     const server = createServer((socket) => socket.on("error", () => undefined).once("data", () => socket.end()));
 
-    const lite = (words: string, input?: string): Promise<Ran> =>
+    const lite = (words: string, input?: string | Uint8Array): Promise<Ran> =>
       run(program, [...words.split(" "), `--data=${data}`], input);
-    const joinWith = (text: string): Promise<Ran> => lite(`join --token-file - --verbose --proxy ${proxy}`, text);
+    const joinWith = (text: string | Uint8Array): Promise<Ran> =>
+      lite(`join --token-file - --verbose --proxy ${proxy}`, text);
     async function expectFailure(running: Promise<Ran>, exitCode: number, text: string): Promise<void> {
       const { code, stderr } = await running;
       expect(stderr).to.contain(text);
@@ -62,6 +63,9 @@ withTool("cmake", "swarmkeep-lite", () =>
         "run --out a --max-list 1MB": 'not "1MB"',
         "status --once": "has no option --once",
         "key --key-type rsa": 'not "rsa"',
+        "sign --audience a": "needs a FILE",
+        "sign a b --audience a": "word 3 is a second",
+        "sign - --audience a --grace 25h": "--grace needs a time",
         status: "(not-joined)",
       };
       for (const [words, text] of Object.entries(cases)) await expectFailure(lite(words), 2, text);
@@ -97,10 +101,39 @@ withTool("cmake", "swarmkeep-lite", () =>
 
     it("refuses a cut token, several tokens and the token of another key, and keeps no key from these", async () => {
       await expectFailure(joinWith(token.slice(0, -1)), 2, "(join-token-cut)");
-      await expectFailure(joinWith(`${token}\n${token}`), 2, "or several");
+      await expectFailure(joinWith(`${token}\n${token}`), 2, "several devices (bad-join-token)");
       await expectFailure(joinWith(token.padEnd(65_537)), 3, "(file-too-large)");
       await expectFailure(joinWith(encodeJoinToken(listedToken(mesh))), 2, "(wrong-key)");
       expect(existsSync(join(data, "key.pem"))).to.equal(false);
+    });
+
+    it("`join` reads a token or row in UTF-8 and UTF-16, as editors and spreadsheets save it", async () => {
+      for (const text of [
+        token,
+        `\ufeff"Serial number","Token"\r\n"Süd-1","${token}"\r\n`,
+        `\ufeffSN-1\t'${token}'\r`,
+      ]) {
+        for (const bytes of [Buffer.from(text), Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()]) {
+          rmSync(data, { recursive: true, force: true });
+          await expectFailure(joinWith(bytes), 5, "(unreachable)");
+        }
+      }
+    });
+
+    it("`join` says what a file without one token is, and creates no folder for it", async () => {
+      const cases = [
+        ["", "is empty"],
+        ["\ufeff\r\n", "is empty"],
+        ['"Serial number","Token"\n', "has no join token"],
+        [`"SN-1","${token}"\r\n`.repeat(1_000), "the tokens of several devices"],
+        ['{ "format": "swarmkeep-device/1" }', "is a provisioning file"],
+        ["PK\x03\x04\x14\0[Content_Types].xml", "is a spreadsheet"],
+      ] as const;
+      for (const [text, cause] of cases)
+        for (const encoding of ["utf8", "utf16le"] as const)
+          await expectFailure(joinWith(Buffer.from(text, encoding)), 2, cause);
+      await expectFailure(lite("join --token-file ."), 3, "(not-a-file)");
+      expect(existsSync(data)).to.equal(false);
     });
 
     it("refuses a folder that others can write to, and one whose key or state is lost", async () => {

@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -17,6 +18,11 @@
 static struct timespec now;
 static size_t received;
 
+/* With START_SECONDS, the machine has been running for that long. */
+__attribute__((constructor)) static void start(void) {
+  if (getenv("START_SECONDS")) now.tv_sec = atoi(getenv("START_SECONDS"));
+}
+
 static void move_to(struct timespec time) {
   now = time;
   if (now.tv_sec > atoi(getenv("END_SECONDS"))) _exit(98);
@@ -28,9 +34,25 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
   return 0;
 }
 
+/* With WALL_SECONDS, the machine's clock shows that time. */
+time_t time(time_t *out) {
+  struct timespec real;
+  clock_gettime(CLOCK_REALTIME, &real);
+  if (getenv("WALL_SECONDS")) real.tv_sec = atol(getenv("WALL_SECONDS"));
+  return out ? (*out = real.tv_sec) : real.tv_sec;
+}
+
 int clock_nanosleep(clockid_t clock, int flags, const struct timespec *end, struct timespec *rest) {
   move_to(*end);
   return 0;
+}
+
+int sigtimedwait(const sigset_t *signals, siginfo_t *info, const struct timespec *pause) {
+  int pending = (int)syscall(SYS_rt_sigtimedwait, signals, info, &(struct timespec){0, 0}, _NSIG / 8);
+  long nanoseconds = now.tv_nsec + pause->tv_nsec;
+  if (pending < 0)
+    move_to((struct timespec){now.tv_sec + pause->tv_sec + nanoseconds / 1000000000, nanoseconds % 1000000000});
+  return pending;
 }
 
 int poll(struct pollfd *watched, nfds_t count, int milliseconds) {

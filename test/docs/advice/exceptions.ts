@@ -23,7 +23,7 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "src/base/runtime/installation.ts": "--global --prefix --allow-scripts --ignore-scripts",
 
   // Options of swarmkeep-lite and mosquitto_pub.
-  "docs/devices/small-devices.md": "--max-list --proxy --verbose --insecure",
+  "docs/devices/small-devices.md": "--key-group --max-list --proxy --verbose --insecure",
 
   // Options of other tools.
   "deploy/Containerfile": "--publish --network",
