@@ -89,6 +89,7 @@ int data_folder_open(data_folder **opened, const options *given) {
   if (failure) return failure;
   if (!store_open(&it.store, folder)) return report_file(given->data, "state.*", "read");
   if (given->command == COMMAND_RUN) recall_unsaved(&it);
+  if (given->command == COMMAND_SIGN) it.store.may_stay_in_memory = it.store.never_writes = true;
   /* Even reading a key of P-256 needs random bytes, and without them it would seem damaged. */
   uint8_t sample = 0;
   if (!it.store.port.random(it.store.port.context, &sample, 1)) return report_problem(SK_PORT_FAILED, "");

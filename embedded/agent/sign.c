@@ -4,7 +4,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "agent.h"
@@ -12,20 +11,6 @@
 
 /* That of docs/protocol/verification.md, section 5. */
 #define CONTENT_LIMIT (1 << 20)
-
-/* The slots belong to the process with the lock, so all that the library learns here stays in memory. */
-static bool write_to_memory(void *context, unsigned slot, const sk_bytes *parts, size_t count) {
-  size_t size = 0;
-  for (size_t i = 0; i < count; i++) size += parts[i].size;
-  uint8_t *bytes = malloc(size + 1);
-  if (!bytes) return false;
-  for (size_t i = 0, at = 0; i < count; at += parts[i++].size)
-    if (parts[i].size > 0) memcpy(bytes + at, parts[i].data, parts[i].size);
-  sk_bytes *content = &((store *)context)->slots[slot];
-  file_release(content);
-  *content = (sk_bytes){bytes, size};
-  return true;
-}
 
 static int check_certificate(const sk_identity *identity) {
   int failure = validity_check_standing(identity);
@@ -77,7 +62,6 @@ static int print_message(sk_bytes message) {
 static int sign_content(data_folder *it, sk_bytes content) {
   const options *given = it->given;
   if (data_folder_identity(it).compact.size == 0) return report("not-joined", "the device has no certificate yet");
-  it->store.port.write_slot = write_to_memory;
   int failure = own_proof_provide(it);
   sk_identity identity = data_folder_identity(it);
   if (!failure) failure = check_certificate(&identity);

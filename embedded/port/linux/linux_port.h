@@ -166,6 +166,7 @@ typedef struct {
   sk_bytes slots[2];
   /* Set by the caller. A slot that cannot be written then stays in memory, and the library takes it for stored. */
   bool may_stay_in_memory;
+  bool never_writes; /* with the previous one, for a process that does not own the slots */
   bool is_unsaved[2];
   unsigned first_unsaved; /* the slot whose file is not in force */
   int write_error;        /* errno of the last failed write */

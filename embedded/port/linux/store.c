@@ -65,7 +65,7 @@ static bool write_slot(void *context, unsigned slot, const sk_bytes *parts, size
   it->slots[slot] = content;
   if (store_is_saved(it)) it->first_unsaved = slot;
   it->is_unsaved[slot] = it->may_stay_in_memory;
-  (void)store_save(it);
+  if (!it->never_writes) (void)store_save(it);
   return true;
 }
 
