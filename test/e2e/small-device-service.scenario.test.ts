@@ -93,7 +93,7 @@ describe("the service of swarmkeep-lite for OpenWrt", function () {
     );
 
     // sysupgrade keeps the listed files and links, but not the modes of their folders.
-    await shell("find $(cat /etc/sysupgrade.conf) -type f -o -type l | busybox tar cf kept.tar -T -");
+    await shell("busybox tar cf kept.tar $(find $(cat /etc/sysupgrade.conf) -type f -o -type l)");
     await bootNewFirmware();
     await shell("busybox tar xf kept.tar -C /; cp broker.conf /etc; umask 077; /etc/rc.d/S??swarmkeep-lite boot");
     await until("test -e /var/run/tls/tls.crt");
