@@ -134,9 +134,10 @@ static void announce_changes(agent *it) {
 static void wait_until(agent *it, uint64_t end) {
   for (;;) {
     uint64_t now = clock_milliseconds();
-    uint64_t left = end > now ? end - now : 0;
-    if (takes_hangup(it, left < REPAIR_MILLISECONDS ? left : REPAIR_MILLISECONDS) || left <= REPAIR_MILLISECONDS)
-      return;
+    uint64_t next = now + REPAIR_MILLISECONDS;
+    if (it->hook_resumes > now && it->hook_resumes < next) next = it->hook_resumes;
+    if (end < next) next = end;
+    if (takes_hangup(it, next > now ? next - now : 0) || next == end) return;
     (void)publish(it);
   }
 }
