@@ -45,7 +45,11 @@ const RECENT_MILLISECONDS = 10_000;
  * The factor exceeds 1 because many clients add a delay of their own.
  */
 const OVERBOOKING = 1.25;
-const RETRY_SECONDS = { least: 2, longest: 300 } as const;
+/**
+ * A client that asks all members adds growing pauses of its own, and `join` has only five minutes. A rate that was measured
+ * at the worst moment must not keep it away for that long.
+ */
+const RETRY_SECONDS = { least: 2, longest: 300, longestWithSeveralServers: 40 } as const;
 /**
  * The lane for repeats of requests that were already signed. Anyone who saw a request can replay it, so repeats take no
  * fleet's turn.
@@ -80,6 +84,7 @@ export class IssuanceQueue {
   readonly #options: IssuanceQueueOptions;
   readonly #now: () => number;
   readonly #spread: RetrySpread;
+  readonly #shortSpread: RetrySpread;
   readonly #queue = new FairQueue(
     AT_ONCE,
     () => FULL,
@@ -96,6 +101,7 @@ export class IssuanceQueue {
     this.#options = options;
     this.#now = options.now ?? (() => performance.now());
     this.#spread = new RetrySpread({ ...options, longestSeconds: RETRY_SECONDS.longest });
+    this.#shortSpread = new RetrySpread({ ...options, longestSeconds: RETRY_SECONDS.longestWithSeveralServers });
   }
 
   /** Mean milliseconds of recent certificates, without their wait in this queue; 0 if there were none. */
@@ -167,6 +173,7 @@ export class IssuanceQueue {
   #refusal(lane: string, servers: number): Error {
     this.#options.onRefusal?.();
     const spacing = (this.#spacing * Math.max(1, this.#queue.waitingKeys)) / servers / OVERBOOKING;
-    return overloaded(this.#spread.next(lane, spacing, RETRY_SECONDS.least));
+    const spread = servers > 1 ? this.#shortSpread : this.#spread;
+    return overloaded(spread.next(lane, spacing, RETRY_SECONDS.least));
   }
 }

@@ -201,6 +201,12 @@ describe("the queue of certificates", () => {
     expect([served.length, await places()]).to.deep.equal([9, 8]);
   });
 
+  it("a queue sends clients that ask all members away for at most 40 s", async () => {
+    const answers = crowd(8_000, { servers: 2 });
+    await pass(10);
+    expect(Math.max(...(await Promise.all(answers)))).to.equal(40);
+  });
+
   it("does no work for a client that has left", async () => {
     const client = new AbortController();
     void crowd(8);
