@@ -14,6 +14,8 @@ import { eventually } from "./waiting.js";
 
 const AGENTS = 300;
 const CORES = 0.5;
+/** Processor time that may be saved up. Without it, late timers and the coarse ticks would take much of the share. */
+const CREDIT_MILLISECONDS = 500;
 /** `join` begins no request after five minutes. */
 const JOIN_SECONDS = 360;
 /** The unit of the times in /proc/PID/stat, and the positions of utime and stime after the command's name: proc(5). */
@@ -24,20 +26,25 @@ function usedMilliseconds(pid: number): number {
   return TICK.milliseconds * TICK.fields.reduce((sum: number, at) => sum + Number(fields[at]), 0);
 }
 
-/** Stops the processes whenever they have used more than their cores, as a quota would. This needs no privileges. */
-async function throttle(pids: readonly number[], signal: AbortSignal): Promise<void> {
+/**
+ * Stops the processes whenever they have used more than their cores, as a quota would. This needs no privileges.
+ * @returns the cores that they have used on average
+ */
+async function throttle(pids: readonly number[], signal: AbortSignal): Promise<number> {
   const used = (): number => pids.reduce((sum, pid) => sum + usedMilliseconds(pid), 0);
   const send = (name: string): void => pids.forEach((pid) => process.kill(pid, name));
-  for (let [before, since, debt] = [used(), performance.now(), 0]; !signal.aborted;) {
+  const [first, begun] = [used(), performance.now()];
+  for (let [before, since, debt] = [first, begun, 0]; !signal.aborted;) {
     await pause(25, signal);
     const [after, now] = [used(), performance.now()];
-    debt = Math.max(0, debt + after - before - CORES * (now - since));
+    debt = Math.max(-CREDIT_MILLISECONDS, debt + after - before - CORES * (now - since));
     [before, since] = [after, now];
-    if (debt === 0) continue;
+    if (debt <= 0) continue;
     send("SIGSTOP");
     await pause(debt / CORES, signal);
     send("SIGCONT");
   }
+  return (used() - first) / (performance.now() - begun);
 }
 
 describe("a crowd of small devices", function () {
@@ -67,8 +74,9 @@ describe("a crowd of small devices", function () {
     const failed = ended.filter(({ code }) => code !== 0).map(({ stderr }) => stderr);
     const waited = ended.filter(({ stderr }) => stderr.includes("trying again")).length;
     const seconds = Math.round((performance.now() - begun) / 1000);
-    console.log(JSON.stringify({ joined: ended.length - failed.length, waited, seconds }));
-    expect([ended.length, failed]).to.deep.equal([AGENTS, []]);
+    const cores = Number((await throttled).toFixed(2));
+    console.log(JSON.stringify({ joined: ended.length - failed.length, waited, seconds, cores }));
+    expect(ended.length - failed.length, [...new Set(failed)].join("\n")).to.equal(AGENTS);
     for (const [i, log] of logs().entries())
       expect(log.slice(before[i]?.length)).not.to.match(/instance lease had run out|the committee cannot sign/);
   });
