@@ -83,6 +83,12 @@ static bool has_news(const sk_trust *trust, sk_bytes headers) {
          sk_header_number(headers, SK_TEXT("swarmkeep-roots:")) > trust->roots.sequence;
 }
 
+/* A head's root does not cover single certificates, so members name the first 32 bits of the hash of the entries. */
+static bool has_other_entries(const sk_device *device, sk_bytes headers) {
+  const uint64_t entries = sk_header_number(headers, SK_TEXT("swarmkeep-entries:"));
+  return entries != 0 && entries != device->list_entries >> 32 && device->list.issued < device->state.head.issued;
+}
+
 static bool suggests_old_bundle(sk_status result, sk_bytes code) {
   const sk_bytes codes[] = {SK_TEXT("not-in-office"), SK_TEXT("wrong-channel"), SK_TEXT("generation-unknown"),
                             SK_TEXT("generation-old"), SK_TEXT("keys-not-certified")};
@@ -113,6 +119,9 @@ void sk_follow_hints(sk_device *device, const sk_response *response, sk_status r
   if (claims_listing && session->task == TASK_CERTIFICATE && device->state.standing != SK_STANDING_LISTED) {
     session->standing_due_ms = 0;
   }
+  if (SK_WITH_LISTS && session->task == TASK_STANDING && result == SK_OK &&
+      has_other_entries(device, response->headers))
+    session->list_due_ms = 0;
   if (session->task == TASK_COMPANY) return;
   session->company_hint =
       sk_max(session->company_hint, sk_header_number(response->headers, SK_TEXT("swarmkeep-company:")));

@@ -2,7 +2,7 @@
 import { RELEASES, releaseOf } from "../ledger/release.js";
 import { FROST_KIND } from "../committee/core/member-messages.js";
 import { type PostEvery, postingOn } from "../committee/client/running-costs.js";
-import { listingHeaders } from "../ca/core/listing-news.js";
+import { entriesHeaders, listingHeaders } from "../ca/core/listing-news.js";
 import { firstKeptPeriod } from "../ca/core/issuance-rules.js";
 import { AcmeService } from "../acme/node/service.js";
 import { AcmeRecords } from "../acme/node/records/index.js";
@@ -190,6 +190,8 @@ export async function openCa(host: DaemonHost, member: IssuingHost, parts: CaPar
         newsFor: (index) => ({
           ...policyHeaders(policyNewsFor(projection, index, nowSeconds())),
           ...listingHeaders(projection.bitmap, index),
+          // Otherwise the root says all, and devices need not fetch a list that has only lost expired entries.
+          ...(revoked.store.size > 0 && entriesHeaders(stores.files.get("crl")?.history?.tag)),
         }),
       }),
       ...estRegistrarRoutes(est, { projection, limited: member.limited }),

@@ -277,6 +277,9 @@ describe("ACME", () => {
           const said = await verdict(version(1), file("root.pem"), "mesh.crl", "-inform", "DER");
           return said.includes("certificate revoked") || undefined;
         });
+        const own = `https://127.0.0.1:${mesh.validator(4).place.port}/v1/drl/proof/${fleet.batch.facts.base}`;
+        const { stdout: head } = await run("curl", ["-sSf", "--cacert", file("root.pem"), "-D-", "-o/dev/null", own]);
+        expect(head, "the hint for small servers").to.match(/^swarmkeep-entries: \d+\r$/m);
         expect(await verdict(version(2), root(), "mesh-p256.pem")).to.include(": OK");
         expect(await mesh.ledger.contracts.revocations.isRevoked(fleet.batch.facts.base + 3)).to.equal(false);
       });

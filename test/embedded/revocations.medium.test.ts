@@ -1,10 +1,13 @@
 /** When a device of the C library asks for its standing and for the list, at a mesh that signs a head every ten minutes. */
+import { sha256 } from "@noble/hashes/sha2.js";
 import { expect } from "chai";
 
 import { proof } from "../../scripts/tooling/docs/vectors/device-objects.js";
 import { DAY, FIRST, MESH, NOW, seed } from "../../scripts/tooling/docs/vectors/keys.js";
 import { LISTED, listing, tokenWith } from "../../scripts/tooling/docs/vectors/tokens.js";
+import { entriesHeaders } from "../../src/ca/core/listing-news.js";
 import { PROFILES } from "../../src/ca/core/profiles/profile.js";
+import { contentTag, splitList } from "../../src/ca/core/x509/list-changes.js";
 import { meshAuthority, signedBySwarm } from "../../src/ca/core/x509/x509-authority.js";
 import { crlToSign } from "../../src/ca/core/x509/x509-crl.js";
 import { withDriver } from "./driver.js";
@@ -179,6 +182,22 @@ describe("the checks of a small device", () => {
       jump = 0;
       await mesh.run(10 * MINUTE);
       expect(await listDate()).to.be.at.most(mesh.now);
+    });
+
+    it("a small server has a list with a single certificate within four minutes of its head, and fetches it once", async () => {
+      await joined("server");
+      const [since, usual] = [mesh.now + HEAD_SECONDS - 1, mesh.relay];
+      mesh.relay = (request, honest) => {
+        const { issued } = headAt(mesh.now);
+        const list = listOf({ issued, revoked: issued < since ? [] : [PEER] });
+        if (request.path === LIST) return ok(list);
+        const headers = Object.entries(entriesHeaders(contentTag(splitList(list).entries, sha256)));
+        return { ...usual(request, honest), headers: headers.map((one) => `${one.join(": ")}\r\n`).join("") };
+      };
+      await mesh.run(HEAD_SECONDS + 4 * MINUTE);
+      expect(await listDate()).to.equal(since);
+      await mesh.run(HOUR);
+      expect(count(LIST)).to.equal(1);
     });
 
     it("a small server renews its list although it gets no proof", async () => {

@@ -1,4 +1,4 @@
-/** The header in which members report why a device is on the revocation list (docs/protocol/agent.md, section 6). */
+/** The headers in which members report on the revocation list (docs/protocol/agent.md, section 6). */
 
 export const LISTING_HEADER = "swarmkeep-listed";
 
@@ -22,4 +22,12 @@ export function listingHeaders(bitmap: Bitmap, index: number): Record<string, st
 /** Returns undefined for a missing or invalid header. */
 export function listingIn(headers: Readonly<Record<string, unknown>> | undefined): Listing | undefined {
   return LISTINGS.find((listing) => listing === headers?.[LISTING_HEADER]);
+}
+
+/**
+ * Tells a small device which entries the CRL has, since a head's root does not cover single certificates.
+ * @param tag the `contentTag` of these entries
+ */
+export function entriesHeaders(tag: string | undefined): Record<string, string> {
+  return tag === undefined ? {} : { "swarmkeep-entries": String(Number.parseInt(tag.slice(0, 8), 16)) };
 }
