@@ -53,9 +53,12 @@ static int keep_foreign_key(int folder, const char *path) {
   return report("tls-key-kept", "%s has tls.key.old-%d, so no further key can be moved aside", path, MOST_KEPT_KEYS);
 }
 
-/* Gives the group a key that was written without --key-group, or reports why the group could not get a new one. */
-static int share_key(int folder, const char *path, gid_t group) {
-  int key = openat(folder, NAMES[KEY], O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+/*
+ * Gives the group a key that was written without --key-group, or reports why the group could not get a new one. The
+ * content is compared again, since the folder's owner can move another private file into the key's place.
+ */
+static int share_key(int folder, const char *path, file_content content, gid_t group) {
+  int key = file_open_if_equal(folder, NAMES[KEY], content);
   struct stat info;
   bool is_shared = key >= 0 && fstat(key, &info) == 0 &&
                    ((info.st_gid == group && info.st_mode & S_IRGRP) ||
@@ -104,7 +107,7 @@ static int replace(int folder, const options *given, const file_content contents
     *changed |= 1U << file;
     warn_of_lost_owner(folder, path, file, access[file]);
   }
-  return failure || given->key_group == NO_GROUP ? failure : share_key(folder, path, given->key_group);
+  return failure || given->key_group == NO_GROUP ? failure : share_key(folder, path, contents[KEY], given->key_group);
 }
 
 /* Another user could have made the folder in a place like /tmp, to be given the key as the owner of tls.key. */

@@ -17,7 +17,7 @@ import { loadChecks } from "../../src/device/open.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { eventually } from "../e2e/waiting.js";
 import { type Ran, run, withTool } from "../tools.js";
-import { hostAgent, quickClock } from "./built-agent.js";
+import { hostAgent, movedFile, quickClock } from "./built-agent.js";
 import { LOST, type SimulatedMesh } from "./simulated-mesh.js";
 import { KEY, TOKEN, meshWithoutDriver, proxyTo } from "./simulated-proxy.js";
 
@@ -88,6 +88,17 @@ withTool("cmake", "swarmkeep-lite", () =>
       await expectEnd(checking(`--key-group=${GROUP + 1}`), 0);
       expect(access()).to.deep.equal([GROUP + 1, 0o640]);
       await expectEnd(checking("--key-group=no-such-group"), 2, 'not "no-such-group"');
+    });
+
+    it("the agent does not share another file that has just taken the place of tls.key", async () => {
+      await expectEnd(checking(), 0);
+      rmSync(file("tls/tls.crt"));
+      writeFileSync(file("other"), "private", { mode: 0o600 });
+      const moving = movedFile(file("."), file("other"), file("tls/tls.key"));
+      const words = [program, "run", "--once", `--out=${file("tls")}`, `--key-group=${process.getgid?.()}`];
+      const ran = await run("env", [...moving, ...words, ...common()]);
+      expect(statSync(file("tls/tls.key")).mode & 0o777).to.equal(0o600);
+      expect(ran.stderr).to.contain("cannot be given to the group");
     });
 
     describe("after SIGHUP", () => {

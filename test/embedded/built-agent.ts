@@ -36,6 +36,11 @@ export function powerCut(folder: string): (step: number) => string[] {
   return (step) => [library, `POWER_CUT_AT=${step}`];
 }
 
+/** Compiles moved-file.c into a folder, and returns the words of `env` that move a file during a program's first write. */
+export function movedFile(folder: string, from: string, to: string): string[] {
+  return [preloading("moved-file", folder), `MOVE_FROM=${from}`, `MOVE_TO=${to}`];
+}
+
 export const CLOCK_END_EXIT = 98;
 
 /** Compiles quick-clock.c into a folder, and returns the words of `env` that run a program for simulated seconds. */

@@ -120,11 +120,19 @@ bool file_write(int file, const uint8_t *block, size_t size) {
   return true;
 }
 
-bool file_has(int folder, const char *name, file_content content) {
+int file_open_if_equal(int folder, const char *name, file_content content) {
   /* Without O_NONBLOCK, a named pipe in the file's place would stop the agent. */
   int file = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
   uint8_t more = 0;
-  return file >= 0 && closed(file, pass_content(file, content, compare_block) && read(file, &more, 1) == 0);
+  if (file < 0 || (pass_content(file, content, compare_block) && read(file, &more, 1) == 0)) return file;
+  close(file);
+  errno = ESTALE;
+  return -1;
+}
+
+bool file_has(int folder, const char *name, file_content content) {
+  int file = file_open_if_equal(folder, name, content);
+  return file >= 0 && closed(file, true);
 }
 
 typedef struct {

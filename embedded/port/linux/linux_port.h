@@ -105,6 +105,8 @@ void file_release(sk_bytes *content);
 
 /* Returns whether `name` is a regular file with exactly this content. */
 bool file_has(int folder, const char *name, file_content content);
+/* Opens such a file for reading, or returns -1. ESTALE means another content. */
+int file_open_if_equal(int folder, const char *name, file_content content);
 
 /* Writes the next version of a file beside it. An owner that this process may not set is left out. */
 bool file_stage(int folder, const char *name, file_content content, file_access access);
