@@ -172,7 +172,8 @@ int options_parse(options *given, int count, char **words) {
     if (strstr(words[at], "skjoin1_"))
       return report("usage", "word %d has a join token; give a file with it, or - for the standard input", at + 1);
   for (int at = 0; at < count; at++)
-    if (proxy_resembles_login(words[at]) && !belongs_to(PROXY, words, at) && !belongs_to(HOOK, words, at))
+    if (proxy_resembles_login(words[at]) && !belongs_to(PROXY, words, at) && !belongs_to(HOOK, words, at) &&
+        !belongs_to(AUDIENCE, words, at))
       return report("usage", "word %d seems to have a password; give --proxy ADDRESS after the command", at + 1);
   command name = COMMAND_VERSION;
   while (strcmp(COMMANDS[name], words[0]) != 0)

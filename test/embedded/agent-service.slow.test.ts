@@ -181,6 +181,10 @@ withTool("cmake", "swarmkeep-lite", () =>
         await expectEnd(lite(["sign", "-", `--audience=${"a".repeat(256)}`], ""), 2, "255 bytes");
       });
 
+      it("`sign` takes an audience that resembles a proxy's login", async () => {
+        await expectEnd(lite(["sign", "-", "--audience", "mailto:ops@example.com"], ""), 0);
+      });
+
       it("`sign` asks and writes once in twelve hours, and never renews or writes the state", async () => {
         const states = stored();
         await expectEnd(signing(), 0);
