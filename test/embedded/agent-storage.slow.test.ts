@@ -133,10 +133,13 @@ withTool("cmake", "swarmkeep-lite", () =>
         expect(copies).not.to.deep.equal([]);
         fs.cpSync(router.file("tls"), router.file("published"), { recursive: true });
         router.mesh.relay = () => ({ status: 0, body: new Uint8Array() });
-        for (const name of copies) fs.chmodSync(router.file(`tls/${name}`), 0o666);
-        await router.once();
-        expect(slots()).to.deep.equal(before);
-        fs.cpSync(router.file("published"), router.file("tls"), { recursive: true });
+        // The second mode is that of a download's file.
+        for (const mode of [0o666, 0]) {
+          for (const name of copies) fs.chmodSync(router.file(`tls/${name}`), mode);
+          await router.once();
+          expect(slots()).to.deep.equal(before);
+          fs.cpSync(router.file("published"), router.file("tls"), { recursive: true });
+        }
         fs.appendFileSync(router.file("data/state.0"), "changed");
         await router.once();
         expect(slots()).to.deep.equal([`${before[0]}changed`, before[1]]);

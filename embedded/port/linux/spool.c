@@ -55,7 +55,8 @@ static bool spill(spool *it, size_t needed) {
   if (!trial.data) return false;
   mapping_release(&trial);
   (void)unlinkat(folder, SPOOL_NAME, 0);
-  it->file = openat(folder, SPOOL_NAME, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, FILE_PRIVATE.mode);
+  /* The folder's owner could rename the file in time. Without permissions, it cannot pass for a copy of the state. */
+  it->file = openat(folder, SPOOL_NAME, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0);
   (void)unlinkat(folder, SPOOL_NAME, 0);
   if (it->file < 0 || !file_write(it->file, it->memory, it->size)) return false;
   mapping_release(&(sk_bytes){it->memory, it->room});
