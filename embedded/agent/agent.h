@@ -8,6 +8,9 @@
 #include "http.h"
 #include "linux_port.h"
 
+/* The room for texts, which are cut to it. */
+enum { NAME_SIZE = 32, SENTENCE_SIZE = 400, MESSAGE_SIZE = 1024 };
+
 /* ---- report.c ---- */
 
 /* Errors and warnings: a message, a stable code and the next step, on the standard error. */
@@ -29,7 +32,7 @@ int report_foreign_answer(unsigned status, const char *message);
 bool report_as_warnings(bool is_warning);
 
 typedef struct {
-  char text[32];
+  char text[NAME_SIZE];
 } date_text;
 
 /* Formats seconds since 1970 as in RFC 3339. */
@@ -44,7 +47,7 @@ typedef struct {
 } proxy_setting;
 
 typedef struct {
-  char text[300];
+  char text[HTTP_ADDRESS_SIZE];
 } proxy_text;
 
 /*
@@ -215,12 +218,12 @@ int validity_check(const sk_identity *identity, bool needs_list);
 /* The outcome of the requests from one sleep of the library to the next. It begins as zeros. */
 typedef struct {
   sk_action action; /* the last one */
-  char last_failure[1024];
+  char last_failure[MESSAGE_SIZE];
   /* What has kept the last request from its validator, as far as the agent can tell. */
   struct {
     enum { OBSTACLE_NONE, OBSTACLE_SETTING, OBSTACLE_PROXY, OBSTACLE_ANSWER } kind;
     unsigned status; /* of the answer */
-    char message[1024];
+    char message[MESSAGE_SIZE];
   } obstacle;
   bool has_reached_mesh; /* an answer has passed the library's checks */
   /* Why a list has not arrived, if that was not up to the server. */
@@ -247,7 +250,7 @@ int own_proof_provide(data_folder *data);
 typedef unsigned tls_files;
 
 typedef struct {
-  char text[32];
+  char text[NAME_SIZE];
 } tls_file_names;
 
 /* Creates the folder, so that a wrong path fails at the start. Warns if --no-crl leaves its list to expire. */

@@ -65,7 +65,7 @@ static void exchange(data_folder *it, check *current) {
   static http_answer answer;
   sk_action *action = &current->action;
   /* The action's pointers end with sk_answer. */
-  char request[400];
+  char request[SENTENCE_SIZE];
   (void)snprintf(request, sizeof request, "%s:%u%s", action->host, (unsigned)action->port, action->path);
   list_download download;
   bool is_list = action->is_list;
@@ -111,7 +111,7 @@ static int report_obstacle(const proxy_setting *proxy, const check *ended) {
 
 static int report_refused(const proxy_setting *proxy, const sk_action *sleep) {
   if (strncmp(sleep->refusal, FOREIGN_CODE, strlen(FOREIGN_CODE)) != 0) return report_refusal(sleep);
-  char message[1024];
+  char message[MESSAGE_SIZE];
   unsigned status = (unsigned)strtoul(sleep->refusal + strlen(FOREIGN_CODE), NULL, 10);
   describe_foreign_answer(message, sizeof message, proxy, sleep, status);
   return report_foreign_answer(status, message);

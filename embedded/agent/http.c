@@ -10,6 +10,8 @@
 #include "clock.h"
 
 #define BLOCK_SIZE HTTP_HEAD_LIMIT
+#define REQUEST_HEAD_SIZE 1024
+#define BODY_HEADERS_SIZE 80
 #define STATUS_OK 200
 
 static const char CLOSED[] = "the connection was closed before the end of an answer";
@@ -36,9 +38,9 @@ static const char *send_request(const http_connection *it, const sk_action *requ
   bool is_ipv6 = strchr(request->host, ':') != NULL;
   bool is_post = request->body.size > 0;
   const char *login = proxy ? proxy->login : "";
-  char authority[300];
-  char body_headers[80] = "";
-  char head[1024 + sizeof proxy->login];
+  char authority[HTTP_ADDRESS_SIZE];
+  char body_headers[BODY_HEADERS_SIZE] = "";
+  char head[REQUEST_HEAD_SIZE + sizeof proxy->login];
   (void)snprintf(authority, sizeof authority, is_ipv6 ? "[%s]:%u" : "%s:%u", request->host, (unsigned)request->port);
   if (is_post)
     (void)snprintf(body_headers, sizeof body_headers, "content-type: application/cbor\r\ncontent-length: %zu\r\n",

@@ -12,6 +12,9 @@
 #define HTTP_FRAMING_LIMIT 8192
 #define HTTP_REFUSAL_LIMIT 4096
 #define HTTP_LOGIN_LIMIT 512
+#define HTTP_HOST_SIZE 256
+/* A host, a port and a few words. */
+#define HTTP_ADDRESS_SIZE 300
 
 typedef enum { HTTP_INCOMPLETE, HTTP_INVALID, HTTP_COMPLETE } http_progress;
 
@@ -52,7 +55,7 @@ http_progress http_body_decode(http_body *it, uint8_t *bytes, size_t *size);
 /* ---- http_proxy.c ---- */
 
 typedef struct {
-  char host[256];
+  char host[HTTP_HOST_SIZE];
   uint16_t port;
   char login[HTTP_LOGIN_LIMIT * 4 / 3 + 4]; /* user:password in base64, or empty */
 } http_proxy;

@@ -14,6 +14,7 @@
 /* Two addresses for each of the library's 64 servers. The one that was used longest ago makes room. */
 #define REMEMBERED_LIMIT 128
 #define ATTEMPT_LIMIT 16
+#define SERVICE_SIZE 8
 
 static struct {
   uint64_t turn;               /* of its last use, or 0 */
@@ -85,7 +86,7 @@ static const char *connect_to(http_connection *it, const struct addrinfo *addres
 }
 
 const char *http_connect(http_connection *it, const char *host, uint16_t port) {
-  char service[8];
+  char service[SERVICE_SIZE];
   (void)snprintf(service, sizeof service, "%u", (unsigned)port);
   struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
   struct addrinfo *addresses = NULL;

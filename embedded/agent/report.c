@@ -125,7 +125,7 @@ static int print(const remedy *table, bool is_warning, const char *code, const c
 }
 
 int report(const char *code, const char *format, ...) {
-  char message[1024];
+  char message[MESSAGE_SIZE];
   va_list values;
   va_start(values, format);
   (void)vsnprintf(message, sizeof message, format, values);
@@ -134,7 +134,7 @@ int report(const char *code, const char *format, ...) {
 }
 
 void report_warning(const char *code, const char *format, ...) {
-  char message[1024];
+  char message[MESSAGE_SIZE];
   va_list values;
   va_start(values, format);
   (void)vsnprintf(message, sizeof message, format, values);
@@ -157,14 +157,14 @@ int report_file(const char *path, const char *name, const char *participle) {
 }
 
 int report_refusal(const sk_action *sleep) {
-  char message[400];
+  char message[SENTENCE_SIZE];
   (void)snprintf(message, sizeof message, "%s:%u has refused a request, in an unsigned answer", sleep->host,
                  (unsigned)sleep->port);
   return print(REFUSALS, warns, sleep->refusal, message);
 }
 
 int report_foreign_answer(unsigned status, const char *message) {
-  char code[16];
+  char code[sizeof "http-4294967295"];
   (void)snprintf(code, sizeof code, "http-%u", status);
   const remedy *row = FOREIGN_ANSWERS;
   while (row->code && strncmp(row->code, code, strlen(row->code)) != 0) row++;

@@ -7,7 +7,7 @@
 #include "agent.h"
 
 static void print_identity(const sk_identity *identity) {
-  char mesh[65];
+  char mesh[2 * SK_DIGEST_SIZE + 1];
   printf("device       %" PRIu64 "\n", identity->index);
   printf("scope        %.*s\n", (int)identity->scope.size, (const char *)identity->scope.data);
   printf("mesh         %s\n", sodium_bin2hex(mesh, sizeof mesh, identity->mesh_id.data, identity->mesh_id.size));

@@ -43,7 +43,7 @@ static int keep_foreign_key(int folder, const char *path) {
   if (fstatat(folder, NAMES[KEY], &info, AT_SYMLINK_NOFOLLOW) != 0 || !S_ISREG(info.st_mode) || info.st_size == 0)
     return 0;
   for (int number = 1; number <= MOST_KEPT_KEYS; number++) {
-    char name[32];
+    char name[NAME_SIZE];
     (void)snprintf(name, sizeof name, "tls.key.old-%d", number);
     if (fstatat(folder, name, &info, AT_SYMLINK_NOFOLLOW) == 0) continue;
     if (renameat(folder, NAMES[KEY], folder, name) != 0) return report_file(path, name, "written");

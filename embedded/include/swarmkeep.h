@@ -122,6 +122,12 @@ typedef uint32_t sk_key;
 #define SK_ED25519_KEY_SIZE 32
 #define SK_P256_KEY_SIZE 65 /* 0x04, x, y */
 
+#define SK_DIGEST_SIZE 32
+#define SK_SIGNATURE_SIZE 64 /* of Ed25519 and P-256 */
+#define SK_SECRET_SIZE 32    /* a seed of Ed25519, or a scalar of P-256 */
+#define SK_BLS_KEY_SIZE 48
+#define SK_BLS_SIGNATURE_SIZE 96
+
 /*
  * A function that returns bool returns true for success or a valid signature. Numbers are big-endian, and a P-256
  * signature is r and s with 32 bytes each. docs/protocol/verification.md, section 1, says which signatures are valid.
@@ -134,34 +140,38 @@ typedef struct {
   bool (*random)(void *context, uint8_t *out, size_t size);
 
   /* Hashes the concatenation of `parts`, some of which may be empty with a null pointer. */
-  void (*sha256)(const sk_bytes *parts, size_t count, uint8_t digest[32]);
+  void (*sha256)(const sk_bytes *parts, size_t count, uint8_t digest[SK_DIGEST_SIZE]);
   /* Ethereum's Keccak-256, whose padding differs from that of SHA3-256. */
-  void (*keccak256)(sk_bytes message, uint8_t digest[32]);
+  void (*keccak256)(sk_bytes message, uint8_t digest[SK_DIGEST_SIZE]);
 
   /* By the rules of libsodium. The message can be a whole revocation list. */
-  bool (*verify_ed25519)(const uint8_t key[32], sk_bytes message, const uint8_t signature[64]);
+  bool (*verify_ed25519)(const uint8_t key[SK_ED25519_KEY_SIZE], sk_bytes message,
+                         const uint8_t signature[SK_SIGNATURE_SIZE]);
   /* Accepts s in either half. */
-  bool (*verify_p256)(const uint8_t key[65], const uint8_t digest[32], const uint8_t signature[64]);
+  bool (*verify_p256)(const uint8_t key[SK_P256_KEY_SIZE], const uint8_t digest[SK_DIGEST_SIZE],
+                      const uint8_t signature[SK_SIGNATURE_SIZE]);
   /*
    * Verifies `prefix` followed by `message`, in the suite BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_. Checks both
    * points' subgroups, and refuses the key at infinity. blst takes the prefix as its argument `aug`.
    */
-  bool (*verify_bls)(const uint8_t key[48], sk_bytes prefix, sk_bytes message, const uint8_t signature[96]);
+  bool (*verify_bls)(const uint8_t key[SK_BLS_KEY_SIZE], sk_bytes prefix, sk_bytes message,
+                     const uint8_t signature[SK_BLS_SIGNATURE_SIZE]);
 
   /* Converts a point of 33 or 65 bytes (SEC 1) to the uncompressed form. Fails unless it is on the curve. */
-  bool (*expand_p256)(sk_bytes point, uint8_t key[65]);
+  bool (*expand_p256)(sk_bytes point, uint8_t key[SK_P256_KEY_SIZE]);
   /* Converts a compressed point of G1 to x and y, which are zero at infinity. Fails unless it is in the subgroup. */
-  bool (*expand_bls)(const uint8_t key[48], uint8_t coordinates[96]);
+  bool (*expand_bls)(const uint8_t key[SK_BLS_KEY_SIZE], uint8_t coordinates[2 * SK_BLS_KEY_SIZE]);
 
   /* Writes the public key of a handle. Returns SK_P256_KEY_SIZE, SK_ED25519_KEY_SIZE, or 0 for a failure. */
-  size_t (*public_key)(void *context, sk_key key, uint8_t out[65]);
+  size_t (*public_key)(void *context, sk_key key, uint8_t out[SK_P256_KEY_SIZE]);
   /* Signs the message, not a digest: with ECDSA and SHA-256, or with Ed25519. */
-  bool (*sign)(void *context, sk_key key, sk_bytes message, uint8_t signature[64]);
+  bool (*sign)(void *context, sk_key key, sk_bytes message, uint8_t signature[SK_SIGNATURE_SIZE]);
 
   /* Only a token with a code needs these three. They may be null on a device whose key is listed. */
   bool (*hkdf_sha256)(sk_bytes secret, sk_bytes salt, sk_bytes info, uint8_t *out, size_t size);
-  bool (*seed_public_key)(const uint8_t seed[32], uint8_t key[32]);                   /* Ed25519 */
-  bool (*seed_sign)(const uint8_t seed[32], sk_bytes message, uint8_t signature[64]); /* Ed25519 */
+  bool (*seed_public_key)(const uint8_t seed[SK_SECRET_SIZE], uint8_t key[SK_ED25519_KEY_SIZE]); /* Ed25519 */
+  bool (*seed_sign)(const uint8_t seed[SK_SECRET_SIZE], sk_bytes message,
+                    uint8_t signature[SK_SIGNATURE_SIZE]); /* Ed25519 */
 
   /*
    * Two slots, 0 and 1, hold the state. The library writes only the slot that is not in force, so a write need not be

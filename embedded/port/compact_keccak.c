@@ -8,15 +8,17 @@
 #undef crypto_core_keccak1600_permute_24
 #include "crypto_core/keccak1600/ref/keccak1600_ref.c" /* NOLINT(bugprone-suspicious-include) */
 
+enum { LANE_COUNT = 25, ROUND_COUNT = 24 };
+
 void crypto_core_keccak1600_permute_24(crypto_core_keccak1600_state *state) {
-  uint64_t lanes[25];
-  for (int i = 0; i < 25; i++) lanes[i] = LOAD64_LE(state->opaque + 8 * i);
-  for (int round = 0; round < 24; round++) {
+  uint64_t lanes[LANE_COUNT];
+  for (int i = 0; i < LANE_COUNT; i++) lanes[i] = LOAD64_LE(state->opaque + 8 * i);
+  for (int round = 0; round < ROUND_COUNT; round++) {
     KECCAK_DECLARE_STATE;
     KECCAK_COPY_FROM_STATE(A, lanes);
     KECCAK_PREPARE_THETA;
     KECCAK_THETA_RHO_PI_CHI_IOTA(round, A, E);
     KECCAK_COPY_TO_STATE(lanes, E);
   }
-  for (int i = 0; i < 25; i++) STORE64_LE(state->opaque + 8 * i, lanes[i]);
+  for (int i = 0; i < LANE_COUNT; i++) STORE64_LE(state->opaque + 8 * i, lanes[i]);
 }

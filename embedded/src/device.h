@@ -4,6 +4,8 @@
 
 #include "verify.h"
 
+enum { PATH_SIZE = 64 }; /* of a request */
+
 #define SK_NEVER UINT64_MAX
 
 /* ---- state.c: what survives a restart ---- */
@@ -167,7 +169,7 @@ typedef struct {
   sk_progress progress[TASK_COUNT];
   uint64_t bundle_due_ms, time_due_ms, standing_due_ms, list_due_ms;
 
-  uint8_t root[32]; /* of the head of the last check */
+  uint8_t root[NODE_SIZE]; /* of the head of the last check */
   bool has_list_of_root, checks_as_client;
   unsigned late_lists; /* lists in a row that were older than that head */
 
@@ -195,12 +197,13 @@ typedef struct {
   bool is_open;
   unsigned task, server;
   uint64_t sent_ms;
-  uint8_t challenge[32]; /* the nonce for the time, or the hash of a request for a certificate or of a bundle */
+  /* The nonce for the time, or the hash of a request for a certificate or of a bundle. */
+  uint8_t challenge[SK_DIGEST_SIZE];
 } sk_session;
 
 /* The result of a verification, under the hash of all its inputs. */
 typedef struct {
-  uint8_t hash[32];
+  uint8_t hash[SK_DIGEST_SIZE];
   bool is_valid;
 } sk_verdict;
 
@@ -219,12 +222,12 @@ struct sk_device {
   unsigned turns[TASK_COUNT]; /* modulo the number of members, where each task's round begins */
   sk_head list;               /* the last one that the caller has got or shown */
   uint64_t list_entries;
-  uint8_t identity_hash[32];
+  uint8_t identity_hash[SK_DIGEST_SIZE];
 
   uint8_t own_head[SK_SIGNED_HEAD_LIMIT], newest_head[SK_SIGNED_HEAD_LIMIT];
   sk_verdict verdicts[4]; /* the latest first; one call can need three */
 
-  char host[SK_ENDPOINT_LIMIT + 1], path[64];
+  char host[SK_ENDPOINT_LIMIT + 1], path[PATH_SIZE];
   sk_writer buffer; /* the rest of the work area, for a token or a request; always copied, so it stays empty */
 };
 

@@ -26,15 +26,15 @@ static sk_proof newest_proof(const sk_device *device) {
 /* Returns the length of the two paths up to and including the level at which they meet; 0 within one word. */
 static size_t length_apart(const sk_proof *a, const sk_proof *b) {
   size_t length = 0;
-  for (uint64_t differing = (a->index ^ b->index) / 256; differing > 0; differing /= 2) length += 32;
+  for (uint64_t differing = (a->index ^ b->index) / WORD_BITS; differing > 0; differing /= 2) length += NODE_SIZE;
   return length;
 }
 
 /* Whether the path of `known` has a subtree in which the word of `other` is unchanged. Their words must differ. */
 static bool has_subtree_of(const sk_port *port, const sk_proof *known, const sk_proof *other) {
-  const size_t below = length_apart(known, other) - 32;
+  const size_t below = length_apart(known, other) - NODE_SIZE;
   if (other->word.size == 0 || other->path.size < below || known->path.size <= below) return false;
-  uint8_t node[32];
+  uint8_t node[NODE_SIZE];
   sk_proof_node(port, other, below, node);
   return sk_starts_with(sk_from(known->path, below), SK_ARRAY(node));
 }
@@ -49,13 +49,13 @@ static bool shows_clear(const sk_port *port, const sk_proof *known, const sk_pro
 static sk_bytes own_branch_under(const sk_device *device, const sk_proof *known, const sk_proof *own) {
   const size_t apart = length_apart(known, own);
   if (apart == 0) return known->encoded.branch;
-  if (own->index / 256 >= known->words || !has_subtree_of(device->port, known, own)) return SK_NONE;
-  uint8_t sibling[32];
-  sk_proof_node(device->port, known, apart - 32, sibling);
+  if (own->index / WORD_BITS >= known->words || !has_subtree_of(device->port, known, own)) return SK_NONE;
+  uint8_t sibling[NODE_SIZE];
+  sk_proof_node(device->port, known, apart - NODE_SIZE, sibling);
   sk_writer branch = device->buffer;
   sk_cbor_put_bytes(&branch, own->word);
   sk_cbor_put_head(&branch, CBOR_BYTES, known->path.size);
-  sk_put(&branch, SK_BYTES(own->path.data, apart - 32));
+  sk_put(&branch, SK_BYTES(own->path.data, apart - NODE_SIZE));
   sk_put(&branch, SK_ARRAY(sibling));
   sk_put(&branch, sk_from(known->path, apart));
   return sk_written(&branch);
@@ -168,7 +168,7 @@ sk_status sk_take_proof(sk_device *device, uint64_t now_ms, sk_bytes proof, uint
 }
 
 static void put_proof(sk_writer *writer, sk_proof_parts proof) {
-  sk_cbor_put_head(writer, CBOR_ARRAY, 5);
+  sk_cbor_put_head(writer, CBOR_ARRAY, PROOF_ITEMS);
   sk_put(writer, proof.head);
   sk_put(writer, proof.branch);
 }

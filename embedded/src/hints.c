@@ -7,7 +7,6 @@
 enum { KEY_CODE = 1, KEY_MESSAGE = 2, KEY_ADVICE = 3, KEY_DETAILS = 4 };
 enum {
   DETAILS_LIMIT = 16,
-  SIGNATURE_SIZE = 96,
   DIGITS_LIMIT = 16,
   CROSS_MARK_SIZE = 8 /* the end of a cross-certificate, which a header has in hexadecimal */
 };
@@ -36,7 +35,7 @@ sk_refusal sk_refusal_decode(sk_bytes body) {
     const sk_bytes name = sk_cbor_text(&error, 0, SK_REFUSAL_LIMIT);
     if (sk_equal(name, SK_TEXT("period"))) refusal.period = sk_cbor_uint(&error);
     else if (sk_equal(name, SK_TEXT("signature")))
-      refusal.signature = sk_cbor_bytes(&error, SIGNATURE_SIZE, SIGNATURE_SIZE);
+      refusal.signature = sk_cbor_bytes(&error, SK_BLS_SIGNATURE_SIZE, SK_BLS_SIGNATURE_SIZE);
     else if (sk_cbor_is(&error, CBOR_UINT)) sk_cbor_uint(&error);
     else if (sk_cbor_is(&error, CBOR_BYTES)) sk_cbor_bytes(&error, 0, SK_REFUSAL_LIMIT);
     else sk_cbor_text(&error, 0, SK_REFUSAL_LIMIT);

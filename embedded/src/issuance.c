@@ -23,13 +23,13 @@ enum { KIND_JOIN = 1, KIND_RENEW = 2, JOIN_BY_KEY = 1 };
 /* The number of entries in every request, and of those that a join, a code and the X.509 form add. */
 enum { ENTRIES = 11, ENTRIES_OF_JOIN = 1, ENTRIES_OF_CODE = 2, ENTRIES_OF_X509 = 1 };
 enum { ANSWER_ITEMS = 7, ISSUER_NAME_LIMIT = 32 };
-enum { DIGEST_SIZE = 32, SIGNATURE_SIZE = 64, SEED_SIZE = 32, TICKET_SIZE = 16, BINDING_LIMIT = 64 };
+enum { TICKET_SIZE = 16, BINDING_ITEMS = 2, BINDING_LIMIT = 64 };
 /* A serial, and the numbers from which it is derived. */
-enum { SERIAL_SIZE = 16, INDEX_SIZE = 8, PERIOD_SIZE = 8, K_SIZE = 4 };
+enum { INDEX_SIZE = 8, PERIOD_SIZE = 8, K_SIZE = 4 };
 
 /* What a code yields (docs/protocol/agent.md, section 2). Only the seed is secret. */
 typedef struct {
-  uint8_t seed[SEED_SIZE], public_key[SK_ED25519_KEY_SIZE], ticket[2 * TICKET_SIZE];
+  uint8_t seed[SK_SECRET_SIZE], public_key[SK_ED25519_KEY_SIZE], ticket[2 * TICKET_SIZE];
 } code_key;
 
 sk_bytes sk_own_key(const sk_port *port, sk_key key, uint8_t out[SK_COSE_KEY_LIMIT]) {
@@ -45,16 +45,16 @@ static sk_bytes key_of(const sk_applicant *applicant, uint8_t out[SK_COSE_KEY_LI
 }
 
 static bool derive(const sk_port *port, const sk_token *token, code_key *derived) {
-  static const uint8_t no_salt[DIGEST_SIZE] = {0};
+  static const uint8_t no_salt[SK_DIGEST_SIZE] = {0};
   if (!sk_takes_codes(port)) return false;
-  uint8_t secret[SEED_SIZE + TICKET_SIZE] = {0};
+  uint8_t secret[SK_SECRET_SIZE + TICKET_SIZE] = {0};
   const sk_bytes mesh_id = token->pins.place.mesh_id;
   const bool is_derived =
       port->hkdf_sha256(token->code, mesh_id, SK_TEXT("swarmkeep/first-boot/v1"), secret, sizeof secret) &&
-      port->hkdf_sha256(SK_BYTES(secret, SEED_SIZE), SK_ARRAY(no_salt), SK_TEXT("swarmkeep/manifest-key/v1"),
-                        derived->seed, SEED_SIZE) &&
+      port->hkdf_sha256(SK_BYTES(secret, SK_SECRET_SIZE), SK_ARRAY(no_salt), SK_TEXT("swarmkeep/manifest-key/v1"),
+                        derived->seed, SK_SECRET_SIZE) &&
       port->seed_public_key(derived->seed, derived->public_key);
-  sk_put_hex(&SK_WRITER(derived->ticket), SK_BYTES(secret + SEED_SIZE, TICKET_SIZE));
+  sk_put_hex(&SK_WRITER(derived->ticket), SK_BYTES(secret + SK_SECRET_SIZE, TICKET_SIZE));
   sk_wipe(secret, sizeof secret);
   return is_derived;
 }
@@ -66,9 +66,9 @@ static sk_writer *entry(sk_writer *payload, int key) {
 }
 
 static void put_binding(const sk_port *port, sk_writer *payload, sk_bytes tls_pin) {
-  uint8_t memory[BINDING_LIMIT], digest[DIGEST_SIZE];
+  uint8_t memory[BINDING_LIMIT], digest[SK_DIGEST_SIZE];
   sk_writer binding = SK_WRITER(memory);
-  sk_cbor_put_head(&binding, CBOR_ARRAY, 2);
+  sk_cbor_put_head(&binding, CBOR_ARRAY, BINDING_ITEMS);
   sk_cbor_put_text(&binding, SK_TEXT("swarmkeep/small-device/v1"));
   sk_cbor_put_bytes(&binding, tls_pin);
   sk_hash(port, sk_written(&binding), digest);
@@ -85,13 +85,13 @@ static void put_enrolment(sk_writer *payload, const sk_token *token, sk_bytes si
 /* Ends the payload with the device key's signature over all of it, which is hashed with zeros in that place. */
 static sk_status put_request_proof(const sk_applicant *applicant, sk_writer *payload) {
   const sk_port *port = applicant->port;
-  uint8_t digest[DIGEST_SIZE], zeros[SIGNATURE_SIZE] = {0};
+  uint8_t digest[SK_DIGEST_SIZE], zeros[SK_SIGNATURE_SIZE] = {0};
   sk_cbor_put_bytes(payload, SK_ARRAY(zeros));
   if (payload->is_full) return SK_NO_ROOM;
   const sk_bytes parts[] = {SK_TEXT("swarmkeep/request-proof/v1"), applicant->trust->place.mesh_id,
                             sk_written(payload)};
   port->sha256(parts, SK_COUNT(parts), digest);
-  uint8_t *signature = payload->data + payload->size - SIGNATURE_SIZE;
+  uint8_t *signature = payload->data + payload->size - SK_SIGNATURE_SIZE;
   return port->sign(port->context, applicant->key, SK_ARRAY(digest), signature) ? SK_OK : SK_KEY_FAILED;
 }
 
@@ -105,7 +105,7 @@ static sk_bytes with_prefix(const sk_writer *prefix, const sk_writer *payload) {
 static sk_status sign(const sk_applicant *applicant, const code_key *code, int64_t alg, sk_writer *payload,
                       sk_bytes *request) {
   const sk_port *port = applicant->port;
-  uint8_t memory[SK_COSE_PREFIX_LIMIT], signature[SIGNATURE_SIZE];
+  uint8_t memory[SK_COSE_PREFIX_LIMIT], signature[SK_SIGNATURE_SIZE];
   sk_writer prefix = SK_WRITER(memory);
   sk_cose_put_prefix(&prefix, TYP_REQUEST, alg, applicant->trust->domain, payload->size);
   const sk_bytes message = with_prefix(&prefix, payload);
@@ -180,7 +180,7 @@ sk_status sk_request_encode(const sk_applicant *applicant, bool is_join, uint64_
 static bool is_requested(const sk_applicant *applicant, const sk_compact *compact, uint64_t period, uint64_t k) {
   const sk_token *token = applicant->token;
   const sk_claims *claims = &compact->claims;
-  uint8_t numbers[INDEX_SIZE + PERIOD_SIZE + K_SIZE], serial[DIGEST_SIZE], key[SK_COSE_KEY_LIMIT];
+  uint8_t numbers[INDEX_SIZE + PERIOD_SIZE + K_SIZE], serial[SK_DIGEST_SIZE], key[SK_COSE_KEY_LIMIT];
   sk_writer writer = SK_WRITER(numbers);
   sk_put_number(&writer, token->index, INDEX_SIZE);
   sk_put_number(&writer, period, PERIOD_SIZE);

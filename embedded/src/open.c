@@ -50,7 +50,7 @@ static sk_status take_token(sk_device *device, sk_bytes text, sk_writer *content
   if (!is_same_device && device->state.compact.size > 0) return SK_TOKEN_FOREIGN;
   SK_TRY(check_key(device, key, token.code.size == 0 ? token.listed_key : SK_NONE));
   if (token.code.size > 0 && !sk_takes_codes(device->port)) return SK_BAD_CALL;
-  uint8_t hash[32];
+  uint8_t hash[SK_DIGEST_SIZE];
   sk_hash(device->port, sk_written(content), hash);
   if (sk_equal(SK_ARRAY(hash), device->state.token_hash) && key == device->state.key) return SK_OK;
 

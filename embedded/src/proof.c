@@ -1,8 +1,7 @@
 /* Revocation proofs, and the check of a device's own (docs/protocol/verification.md, sections 4.1 and 4.2). */
 #include "verify.h"
 
-enum { HEAD_ITEMS = 6, PROOF_ITEMS = 5, NODE_SIZE = 32, WORD_SIZE = 32, WORD_BITS = 8 * WORD_SIZE };
-enum { SHORTEST_SIGNATURE = 64, LONGEST_SIGNATURE = 96 }; /* Ed25519 and BLS */
+enum { HEAD_ITEMS = 6, LEAF_PREFIX_SIZE = 5 };
 
 sk_status sk_head_check_time(sk_head head, uint64_t now) {
   if (now >= head.expires) return SK_HEAD_STALE;
@@ -29,7 +28,7 @@ void sk_proof_read_head(sk_reader *reader, sk_proof *proof) {
   proof->payload = sk_since(reader, start);
   proof->alg = sk_cbor_int(reader);
   sk_require(reader, proof->alg == COSE_EDDSA || proof->alg == COSE_BLS);
-  proof->signature = sk_cbor_bytes(reader, SHORTEST_SIGNATURE, LONGEST_SIGNATURE);
+  proof->signature = sk_cbor_bytes(reader, SK_SIGNATURE_SIZE, SK_BLS_SIGNATURE_SIZE);
   proof->encoded.head = sk_since(reader, start);
 }
 
@@ -52,9 +51,9 @@ sk_status sk_proof_decode(sk_bytes encoded, uint64_t index, sk_proof *proof) {
   return sk_end(&reader);
 }
 
-void sk_proof_node(const sk_port *port, const sk_proof *proof, size_t path_size, uint8_t node[32]) {
+void sk_proof_node(const sk_port *port, const sk_proof *proof, size_t path_size, uint8_t node[NODE_SIZE]) {
   uint64_t position = proof->index / WORD_BITS;
-  uint8_t prefix[5], child[NODE_SIZE];
+  uint8_t prefix[LEAF_PREFIX_SIZE], child[NODE_SIZE];
   sk_put_number(&SK_WRITER(prefix), position, sizeof prefix); /* the byte 0, and 32 bits */
   const sk_bytes leaf[] = {SK_ARRAY(prefix), proof->word};
   port->sha256(leaf, SK_COUNT(leaf), node);

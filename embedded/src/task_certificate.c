@@ -29,7 +29,8 @@ uint64_t sk_renewal_time(const sk_device *device, const sk_compact *compact) {
   const sk_group *group = &device->trust.group;
   const uint64_t lifetime = claims->expires - claims->not_before;
   /* The serial spreads a fleet over a tenth of the lifetime, and is the same after a restart. */
-  uint64_t regular = claims->not_before + 2 * lifetime / 3 - lifetime / 10 * compact->serial.data[15] / 256;
+  uint64_t regular =
+      claims->not_before + 2 * lifetime / 3 - lifetime / 10 * compact->serial.data[SERIAL_SIZE - 1] / 256;
   /* A grant's end has cut two certificates short. Renewals after each further two thirds would use up the quota. */
   if (device->state.has_fixed_end) regular = sk_max(regular, claims->expires - sk_min(lifetime, LAST_SECONDS));
   const bool is_current = claims->generation == group->generation;

@@ -150,7 +150,7 @@ static uint64_t list_due(const sk_device *device) {
 /* Verifies a list, and sets its date and entries in `next`. */
 static sk_status verify_list(const sk_device *device, sk_bytes encoded, uint64_t now, sk_state *next) {
   sk_bytes entries;
-  uint8_t digest[32];
+  uint8_t digest[SK_DIGEST_SIZE];
   SK_TRY(sk_crl_verify(device->port, &device->trust, encoded, now, &next->list, &entries));
   if (sk_head_is_older(next->list, device->state.list)) return SK_HEAD_ROLLBACK;
   sk_hash(device->port, entries, digest);

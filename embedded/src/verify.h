@@ -40,7 +40,7 @@ typedef struct {
 
 /* ---- names.c ---- */
 
-enum { SK_ENDPOINT_LIMIT = 255, SK_MESH_NAME_SIZE = 36, SK_MESH_NAME_HEADER = 13 };
+enum { SK_ENDPOINT_LIMIT = 255, SK_MESH_NAME_SIZE = 36, SK_MESH_NAME_HEADER = 13, SERIAL_SIZE = 16 };
 
 bool sk_is_scope(sk_bytes scope);
 /* Splits "host:port", and removes the brackets of an IPv6 address. The port is not checked against 65535. */
@@ -73,20 +73,21 @@ typedef struct {
 
 /* Reads two byte strings. */
 sk_keys sk_keys_read(sk_reader *reader);
-void sk_domain(const sk_port *port, const sk_place *place, uint8_t domain[32]);
+void sk_domain(const sk_port *port, const sk_place *place, uint8_t domain[SK_DIGEST_SIZE]);
 /* Hashes a statement of EIP-712 whose up to six fields are each 32 bytes long. */
-void sk_statement_digest(const sk_port *port, const uint8_t domain[32], sk_bytes type, sk_bytes fields,
-                         uint8_t digest[32]);
+void sk_statement_digest(const sk_port *port, const uint8_t domain[SK_DIGEST_SIZE], sk_bytes type, sk_bytes fields,
+                         uint8_t digest[SK_DIGEST_SIZE]);
 sk_status sk_cose_decode(sk_bytes encoded, int64_t typ, int64_t alg, sk_bytes *payload, sk_bytes *signature);
 /* Decodes an object that is signed with Ed25519 or with the `other` algorithm. */
 sk_status sk_cose_decode_either(sk_bytes encoded, int64_t typ, int64_t other, int64_t *alg, sk_bytes *payload,
                                 sk_bytes *signature);
 void sk_cose_put_header(sk_writer *writer, int64_t typ, int64_t alg);
 /* Writes a Sig_structure up to the payload's content. */
-void sk_cose_put_prefix(sk_writer *writer, int64_t typ, int64_t alg, const uint8_t domain[32], size_t payload_size);
+void sk_cose_put_prefix(sk_writer *writer, int64_t typ, int64_t alg, const uint8_t domain[SK_DIGEST_SIZE],
+                        size_t payload_size);
 /* Verifies an Ed25519 signature on a payload of up to SK_COMPACT_LIMIT bytes. */
-bool sk_cose_is_signed(const sk_port *port, sk_bytes key, int64_t typ, const uint8_t domain[32], sk_bytes payload,
-                       sk_bytes signature);
+bool sk_cose_is_signed(const sk_port *port, sk_bytes key, int64_t typ, const uint8_t domain[SK_DIGEST_SIZE],
+                       sk_bytes payload, sk_bytes signature);
 
 /* ---- x509.c ---- */
 
@@ -119,9 +120,9 @@ typedef struct {
   sk_bytes extensions;      /* the content of their SEQUENCE */
   uint64_t not_before, not_after;
   bool has_p256_key, has_p256_signature, is_ca;
-  unsigned path_length; /* 256 for unlimited */
-  uint8_t point[65];    /* of a P-256 key */
-  uint8_t signature[64];
+  unsigned path_length;            /* 256 for unlimited */
+  uint8_t point[SK_P256_KEY_SIZE]; /* of a P-256 key */
+  uint8_t signature[SK_SIGNATURE_SIZE];
 } sk_x509;
 
 typedef struct {
@@ -143,7 +144,7 @@ void sk_require_one_address(sk_bytes value, sk_status *status);
 sk_extension sk_x509_extension(const sk_x509 *certificate, sk_bytes oid);
 /* Checks a validity period, with the usual skew at its start. */
 sk_status sk_check_dates(uint64_t not_before, uint64_t not_after, uint64_t now);
-bool sk_x509_has_serial(const sk_x509 *certificate, const uint8_t serial[16]);
+bool sk_x509_has_serial(const sk_x509 *certificate, const uint8_t serial[SERIAL_SIZE]);
 bool sk_x509_has_same_key(const sk_x509 *a, const sk_x509 *b);
 bool sk_x509_is_signed(const sk_port *port, const sk_x509 *certificate, sk_bytes ed25519_key);
 bool sk_x509_is_issued_by(const sk_port *port, const sk_x509 *certificate, const sk_x509 *issuer);
@@ -171,8 +172,10 @@ sk_bytes sk_root_in_force(const sk_roots *roots);
 /* Whether a root has this fingerprint. With `from`, roots before the one with that fingerprint do not count. */
 bool sk_roots_have(const sk_port *port, const sk_roots *roots, sk_bytes fingerprint, sk_bytes from);
 sk_status sk_root_verify(const sk_port *port, sk_bytes encoded, sk_x509 *root);
-sk_status sk_roots_verify_steps(const sk_port *port, const sk_roots *roots, const uint8_t domain[32], sk_pace *pace);
-bool sk_roots_are_signed(const sk_port *port, const sk_roots *roots, const uint8_t domain[32], sk_bytes ed25519_key);
+sk_status sk_roots_verify_steps(const sk_port *port, const sk_roots *roots, const uint8_t domain[SK_DIGEST_SIZE],
+                                sk_pace *pace);
+bool sk_roots_are_signed(const sk_port *port, const sk_roots *roots, const uint8_t domain[SK_DIGEST_SIZE],
+                         sk_bytes ed25519_key);
 
 /* ---- committee.c ---- */
 
@@ -222,7 +225,7 @@ typedef struct sk_trust {
   sk_group group;
   uint64_t certified; /* the generation of the last cross-certificate */
   uint64_t not_before, not_after;
-  uint8_t domain[32];
+  uint8_t domain[SK_DIGEST_SIZE];
 } sk_trust;
 
 /* What a device knows from its token. Only the root and the mesh id are required. */
@@ -313,7 +316,8 @@ typedef struct {
 /* Encodes an Ed25519 key or a P-256 point, compressed or not, in `out`. Returns nothing for any other size. */
 sk_bytes sk_cose_key(sk_bytes public_key, uint8_t out[SK_COSE_KEY_LIMIT]);
 sk_status sk_compact_decode(sk_bytes encoded, sk_compact *compact);
-bool sk_compact_is_signed(const sk_port *port, sk_keys keys, const uint8_t domain[32], const sk_compact *compact);
+bool sk_compact_is_signed(const sk_port *port, sk_keys keys, const uint8_t domain[SK_DIGEST_SIZE],
+                          const sk_compact *compact);
 /* Verifies an X.509 certificate with a P-256 or Ed25519 key, at a known time. */
 sk_status sk_leaf_verify(const sk_port *port, const sk_trust *trust, sk_bytes encoded, uint64_t now, sk_leaf *leaf);
 /* The part of sk_leaf_verify that follows the claims and the issuer. */
@@ -334,10 +338,11 @@ typedef struct {
 
 /* Whether the member at a position has signed a tag of up to 32 bytes, the domain, a challenge and a number. */
 bool sk_member_has_signed(const sk_port *port, const sk_trust *trust, unsigned position, sk_bytes tag,
-                          const uint8_t challenge[32], uint64_t number, sk_bytes signature);
+                          const uint8_t challenge[SK_DIGEST_SIZE], uint64_t number, sk_bytes signature);
 /* Verifies the answer of the member at a position, and counts it once. */
 sk_status sk_times_add(const sk_port *port, const sk_trust *trust, sk_times *times, unsigned position,
-                       const uint8_t nonce[32], sk_bytes answer, uint64_t round_trip_ms, uint64_t arrival_ms);
+                       const uint8_t nonce[SK_DIGEST_SIZE], sk_bytes answer, uint64_t round_trip_ms,
+                       uint64_t arrival_ms);
 /* If t members agree, sets the offset to their median. With `keeps_near`, an offset near theirs stays. */
 bool sk_times_agree(const sk_times *times, unsigned quorum, bool keeps_near, int64_t *offset);
 
@@ -353,7 +358,8 @@ typedef struct {
   sk_bytes head, branch;
 } sk_proof_parts;
 
-enum { SK_SIGNED_HEAD_LIMIT = 179 };
+enum { SK_SIGNED_HEAD_LIMIT = 179, PROOF_ITEMS = 5 };
+enum { NODE_SIZE = SK_DIGEST_SIZE, WORD_SIZE = 32, WORD_BITS = 8 * WORD_SIZE };
 
 typedef struct {
   sk_head head;
@@ -368,7 +374,7 @@ void sk_proof_read_head(sk_reader *reader, sk_proof *proof);
 void sk_proof_read_branch(sk_reader *reader, sk_proof *proof);
 sk_status sk_proof_decode(sk_bytes encoded, uint64_t index, sk_proof *proof);
 /* Hashes the word with so many bytes of its path. */
-void sk_proof_node(const sk_port *port, const sk_proof *proof, size_t path_size, uint8_t node[32]);
+void sk_proof_node(const sk_port *port, const sk_proof *proof, size_t path_size, uint8_t node[NODE_SIZE]);
 sk_status sk_proof_check_word(const sk_port *port, const sk_proof *proof);
 bool sk_is_listed(sk_bytes word, uint64_t index);
 /* Whether the previous keys may have signed a head that is shown at this time. */

@@ -11,6 +11,7 @@
 #include "linux_port.h"
 
 #define PEM_LINE_SIZE 80
+#define STAGED_NAME_SIZE 32
 
 /* Closes a file without changing errno, and returns `result`. */
 static bool closed(int file, bool result) {
@@ -136,7 +137,7 @@ bool file_has(int folder, const char *name, file_content content) {
 }
 
 typedef struct {
-  char text[32];
+  char text[STAGED_NAME_SIZE];
 } staged_name;
 
 static staged_name staged(const char *name) {

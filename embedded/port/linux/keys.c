@@ -37,9 +37,9 @@ bool key_generate(private_key *key, size_t public_size) {
   return cryptography_port().random(NULL, key->secret, sizeof key->secret) && derive_public_key(key, public_size);
 }
 
-bool key_sign(const private_key *key, sk_bytes message, uint8_t signature[64]) {
+bool key_sign(const private_key *key, sk_bytes message, uint8_t signature[SK_SIGNATURE_SIZE]) {
   if (key->public_size == SK_ED25519_KEY_SIZE) return cryptography_port().seed_sign(key->secret, message, signature);
-  uint8_t digest[32];
+  uint8_t digest[SK_DIGEST_SIZE];
   cryptography_port().sha256(&message, 1, digest);
   return key->public_size == SK_P256_KEY_SIZE && p256_sign(key->secret, digest, signature);
 }

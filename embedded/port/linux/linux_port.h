@@ -17,19 +17,21 @@ sk_port cryptography_port(void);
 
 /* ECDSA with P-256, from mbed TLS. Keys are uncompressed points, and signatures are r and s. */
 
-bool p256_expand(sk_bytes point, uint8_t key[65]);
-bool p256_verify(const uint8_t key[65], const uint8_t digest[32], const uint8_t signature[64]);
+bool p256_expand(sk_bytes point, uint8_t key[SK_P256_KEY_SIZE]);
+bool p256_verify(const uint8_t key[SK_P256_KEY_SIZE], const uint8_t digest[SK_DIGEST_SIZE],
+                 const uint8_t signature[SK_SIGNATURE_SIZE]);
 
 /* These fail unless the secret is from 1 to the group's order less 1. */
-bool p256_public_key(const uint8_t secret[32], uint8_t key[65]);
-bool p256_sign(const uint8_t secret[32], const uint8_t digest[32], uint8_t signature[64]);
+bool p256_public_key(const uint8_t secret[SK_SECRET_SIZE], uint8_t key[SK_P256_KEY_SIZE]);
+bool p256_sign(const uint8_t secret[SK_SECRET_SIZE], const uint8_t digest[SK_DIGEST_SIZE],
+               uint8_t signature[SK_SIGNATURE_SIZE]);
 
 /* ---- keys.c ---- */
 
 /* A private key in memory, and its encodings. */
 
 typedef struct {
-  uint8_t secret[32];
+  uint8_t secret[SK_SECRET_SIZE];
   uint8_t public_key[SK_P256_KEY_SIZE];
   size_t public_size; /* SK_P256_KEY_SIZE or SK_ED25519_KEY_SIZE; 0 for no key */
 } private_key;
@@ -39,7 +41,7 @@ typedef struct {
 bool key_generate(private_key *key, size_t public_size);
 
 /* Signs as sk_port.sign does. */
-bool key_sign(const private_key *key, sk_bytes message, uint8_t signature[64]);
+bool key_sign(const private_key *key, sk_bytes message, uint8_t signature[SK_SIGNATURE_SIZE]);
 
 /* Reads the first unencrypted key in a text: PKCS#8 or SEC 1, in PEM. */
 bool key_from_pem(private_key *key, const char *text);

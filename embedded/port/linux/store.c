@@ -16,7 +16,7 @@ static size_t public_key(void *context, sk_key handle, uint8_t out[SK_P256_KEY_S
   return key->public_size;
 }
 
-static bool sign(void *context, sk_key handle, sk_bytes message, uint8_t signature[64]) {
+static bool sign(void *context, sk_key handle, sk_bytes message, uint8_t signature[SK_SIGNATURE_SIZE]) {
   return handle == STORE_KEY && key_sign(&((store *)context)->key, message, signature);
 }
 
@@ -87,7 +87,7 @@ bool store_open(store *it, int folder) {
  * hash binds the copy to this device, and ends it when another process stores anything, such as a new token.
  */
 typedef struct {
-  uint8_t files_hash[32];
+  uint8_t files_hash[SK_DIGEST_SIZE];
   uint8_t first_unsaved;
 } copy_mark;
 
