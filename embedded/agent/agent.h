@@ -149,7 +149,8 @@ int data_folder_provide_key(data_folder *it);
 
 /*
  * `run` goes on from memory while the folder cannot be written. This tries again, and otherwise leaves a copy of the
- * state in --out, so that the next process neither publishes older files nor renews again.
+ * state in --out, so that the next process neither publishes older files nor renews again. Ends the process if the
+ * folder no longer has the key.
  */
 void data_folder_save(data_folder *it);
 /* Does the same, and says what a restart would lose. */

@@ -1,6 +1,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -130,43 +131,16 @@ int data_folder_provide_key(data_folder *it) {
   return failure || write_key(it) ? failure : report_file(given->data, KEY_NAME, "written");
 }
 
-static bool lacks(int folder, const char *name) { return faccessat(folder, name, F_OK, 0) != 0 && errno == ENOENT; }
-
-static bool is_same_folder(int one, int other) {
-  struct stat first;
-  struct stat second;
-  return fstat(one, &first) == 0 && fstat(other, &second) == 0 && first.st_dev == second.st_dev &&
-         first.st_ino == second.st_ino;
-}
-
-/* Makes the folder again if it has vanished. One that has got a key meanwhile may be a new device's, and stays. */
-static bool restore_folder(data_folder *it) {
-  if (!lacks(it->store.folder, KEY_NAME)) return true;
-  it->store.is_unsaved[0] = it->store.slots[0].size > 0;
-  it->store.is_unsaved[1] = it->store.slots[1].size > 0;
-  memset(&it->list.stored, 0, sizeof it->list.stored);
-  int folder = folder_create(it->given->data, FOLDER_PRIVATE);
-  if (folder < 0) return false;
-  if (is_same_folder(folder, it->store.folder)) {
-    close(folder);
-  } else if (lacks(folder, KEY_NAME) && claim_folder(it->given, folder) == 0) {
-    close(it->store.folder);
-    it->store.folder = folder;
-  } else {
-    close(folder);
-    errno = EEXIST;
-    return false;
-  }
-  if (!write_key(it)) return false;
-  report_warning("data-restored", "%s had vanished, and gets the device's key and state again", it->given->data);
-  return true;
+/* An erased key has to stay erased, but a running agent would write it to --out again. */
+static void end_without_key(const data_folder *it) {
+  if (faccessat(it->store.folder, KEY_NAME, F_OK, 0) == 0 || errno != ENOENT) return;
+  report_as_warnings(false);
+  exit(report("key-missing", "%s/" KEY_NAME " has been removed, so the agent ends", it->given->data));
 }
 
 void data_folder_save(data_folder *it) {
-  bool previous = report_as_warnings(true);
-  if (restore_folder(it)) (void)store_save(&it->store);
-  else it->store.write_error = errno;
-  report_as_warnings(previous);
+  end_without_key(it);
+  (void)store_save(&it->store);
   if (it->has_warned_of_state && store_is_saved(&it->store)) {
     it->has_warned_of_state = false;
     puts("the device's state is stored again");

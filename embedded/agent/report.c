@@ -50,7 +50,6 @@ static const remedy OWN[] = {
     {"disk-full", MACHINE, "Free some space; data stored earlier is not affected."},
     {"file-error", MACHINE, "Check the path, the disk and the system log."},
     {"storage-failed", MACHINE, "Make the data folder writable, or free some space; `run` then stores the state."},
-    {"data-restored", MACHINE, "To remove a device, stop the agent first."},
     {"key-failed", MACHINE, CHECK_KERNEL},
     {"port-failed", MACHINE, CHECK_KERNEL},
     {"hook-failed", MACHINE, "Test the command manually. While `run` is running, it is repeated until it succeeds."},

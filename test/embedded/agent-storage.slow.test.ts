@@ -193,16 +193,22 @@ withTool("cmake", "swarmkeep-lite", () =>
         await expectEnd(router.lite(["run", `--out=${out}`, "--once"]), 3, "(file-exposed)");
     });
 
-    it("a running agent makes its folders again when they vanish, but leaves the folder of a new device alone", async () => {
-      fs.symlinkSync("run/swarmkeep/tls", router.file("tls"));
+    describe("while the agent runs", () => {
       const after = (command: string) =>
         router.lite(["run", "--out=tls", `--hook=[ -e done ] || { touch done; ${command}; }`], router.clock(100));
-      await expectEnd(after("rm -r run data"), CLOCK_END_EXIT, "(data-restored)");
-      expect(fs.readdirSync(router.file("tls"))).to.have.members(FILES);
-      await expectEnd(router.once(), 0);
-      fs.rmSync(router.file("done"));
-      await expectEnd(after(`rm -r data; ${router.program} key --data data`), CLOCK_END_EXIT);
-      expect(fs.readdirSync(router.file("data"))).to.deep.equal(["key.pem"]);
+
+      it("it makes --out again when that vanishes", async () => {
+        fs.symlinkSync("run/swarmkeep/tls", router.file("tls"));
+        await expectEnd(after("rm -r run"), CLOCK_END_EXIT);
+        expect(fs.readdirSync(router.file("tls"))).to.have.members(FILES);
+      });
+
+      for (const erased of ["data", "data/key.pem"]) {
+        it(`it ends, and writes its key nowhere, when ${erased} is erased`, async () => {
+          await expectEnd(after(`rm -r ${erased} tls`), 3, "(key-missing)");
+          expect([erased, "tls"].filter((name) => fs.existsSync(router.file(name)))).to.deep.equal([]);
+        });
+      }
     });
   }),
 );
