@@ -47,7 +47,7 @@ describe("the fuzz targets of the C library", function () {
       "http_parse_proxy",
       "http_bypasses_proxy",
       "key_from_pem",
-      "pem_decode",
+      "spool_decode_pem",
     ];
     expect(all.filter((parser) => !CODE.includes(`${parser}(`))).to.deep.equal([]);
   });
