@@ -1,5 +1,7 @@
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -148,6 +150,20 @@ int tls_folder_write(data_folder *it, tls_files *changed, int *list_failure) {
   return failure;
 }
 
+/* Names a folder on the way to tls.key that the group cannot enter. Another user's may be the server's own. */
+static void warn_of_closed_folder(const options *given) {
+  char *path = realpath(given->out, NULL);
+  for (char *end = path ? strchr(path, '\0') : NULL; end && end > path; end = strrchr(path, '/')) {
+    *end = '\0';
+    struct stat info;
+    if (stat(path, &info) != 0 || is_of_stranger(&info)) continue;
+    if (info.st_mode & (info.st_gid == given->key_group ? S_IXGRP : S_IXOTH)) continue;
+    report_warning("key-unreachable", "the group of --key-group cannot enter %s, and so cannot read tls.key", path);
+    break;
+  }
+  free(path);
+}
+
 int tls_folder_prepare(const data_folder *it) {
   const options *given = it->given;
   int folder = -1;
@@ -156,6 +172,7 @@ int tls_folder_prepare(const data_folder *it) {
   /* The file stays, since a server without it may accept revoked peers. */
   if (has_list(folder) && given->has_no_crl)
     report_warning("crl-not-kept", "%s/crl.pem is no longer updated, and will expire", given->out);
+  if (given->key_group != NO_GROUP) warn_of_closed_folder(given);
   close(folder);
   return 0;
 }

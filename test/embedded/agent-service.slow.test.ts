@@ -1,7 +1,7 @@
 /** swarmkeep-lite beside other programs, at a simulated mesh: the key's group, SIGHUP, and signed messages. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, readdirSync, realpathSync, rmSync, statSync, writeFileSync } from "node:fs";
 import type { Server } from "node:http";
 import { join } from "node:path";
 
@@ -88,6 +88,15 @@ withTool("cmake", "swarmkeep-lite", () =>
       await expectEnd(checking(`--key-group=${GROUP + 1}`), 0);
       expect(access()).to.deep.equal([GROUP + 1, 0o640]);
       await expectEnd(checking("--key-group=no-such-group"), 2, 'not "no-such-group"');
+    });
+
+    it("the agent names a folder that keeps the group of --key-group from the key", async function () {
+      if (process.getuid?.() !== 0) this.skip();
+      chmodSync(file("."), 0o700);
+      const closed = `cannot enter ${realpathSync(file("."))}, and so`;
+      await expectEnd(checking(`--key-group=${GROUP}`), 0, closed);
+      chmodSync(file("."), 0o711);
+      expect((await checking(`--key-group=${GROUP}`)).stderr).not.to.contain(closed);
     });
 
     it("the agent does not share another file that has just taken the place of tls.key", async () => {
