@@ -1,4 +1,4 @@
-/** The size, memory and traffic of swarmkeep-lite. */
+/** The size, memory, speed and traffic of swarmkeep-lite. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,13 +10,15 @@ import { nextBundle } from "../../src/ca/core/next-bundle.js";
 import { CA_PATH } from "../../src/ca/core/paths.js";
 import { IssuedStore } from "../../src/ca/node/issuing/issued-store.js";
 import { loadChecks } from "../../src/device/open.js";
+import { MAIN } from "../../src/local/daemon-process.js";
 import type { LocalMesh } from "../../src/local/local-mesh.js";
 import { agreedList } from "../../test/ca/node/revocation/agreed-list.js";
 import { LARGE, twoCertificatesEach, yearLedger } from "../../test/ca/node/revocation/year-ledger.js";
 import { eventually } from "../../test/e2e/waiting.js";
 import { StepCa } from "../../test/fleet/former-ca/step-ca.js";
 import type { OffchainFigure } from "../figure.js";
-import { median } from "../ratio.js";
+import { median, timeRatio } from "../ratio.js";
+import { installAgent } from "./agents.js";
 import { IN_NAMESPACE, openRelays } from "./counted-network.js";
 import type { LiteMeterSettings } from "./lite-meter.js";
 import { withMesh } from "./local-mesh.js";
@@ -40,11 +42,15 @@ async function staticAgent(processor: "x86-64" | "mips"): Promise<string> {
   return ((await import(PROGRAMS)) as { staticAgent(processor: string): string }).staticAgent(processor);
 }
 
-/** Joins a device by its listed key. Returns the command that keeps it running. */
-async function joined(local: LocalMesh, program: string): Promise<string[]> {
-  const { devices, registrar } = await provisionFleet(local, 1);
+async function provisioned(local: LocalMesh, count: number): Promise<readonly ProvisionedDevice[]> {
+  const { devices, registrar } = await provisionFleet(local, count);
   await registrar.close();
-  const { privateKey, provisioning: own } = devices[0] as ProvisionedDevice;
+  return devices;
+}
+
+/** Joins a device by its listed key. Returns the command that keeps it running. */
+async function joined(local: LocalMesh, program: string, device?: ProvisionedDevice): Promise<string[]> {
+  const { privateKey, provisioning: own } = device ?? ((await provisioned(local, 1))[0] as ProvisionedDevice);
   const bundle = await fetched(local, CA_PATH.bundle);
   const { generation, keys } = nextBundle(undefined, bundle, { ...own, now: "unknown" }, await loadChecks()).trust;
   const provisioning = { ...own, lifetimeSeconds: LIFETIME_SECONDS, groupKeys: { generation, keys } };
@@ -102,6 +108,28 @@ async function resident(): Promise<Record<string, number>> {
   return withMesh({}, measure, 4);
 }
 
+/** Both agents have signed before, and neither is running. */
+async function signing(): Promise<number> {
+  const built = await staticAgent("x86-64");
+  const measure = async (local: LocalMesh): Promise<number> => {
+    const [small, device] = (await provisioned(local, 2)) as [ProvisionedDevice, ProvisionedDevice];
+    const [, , data = ""] = await joined(local, built, small);
+    const agent = await (await installAgent(local, device, "127.0.0.1"))();
+    await eventually("it enrols", () => agent.enrol()).finally(() => agent.close());
+    const { folder, passphrase } = local.workspace;
+    writeFileSync(folder.file("reading"), '{"celsius":21.5}');
+    const words = ["sign", folder.file("reading"), "--audience=telemetry"];
+    const node = [MAIN, "message", ...words, `--data=${folder.file(`device-${device.provisioning.index}`)}`];
+    const env = { ...process.env, SWARMKEEP_PASSPHRASE: passphrase };
+    return timeRatio({
+      measured: async () => void (await run(built, [...words, data])),
+      unit: async () => void (await run(process.execPath, node, { env })),
+      count: 1,
+    });
+  };
+  return withMesh({}, measure, 4);
+}
+
 async function longList(folder: string): Promise<Uint8Array> {
   const [ledger, issued] = [await yearLedger(), await IssuedStore.open(folder)];
   await issued.certificates.store(twoCertificatesEach(ENTRIES / 2));
@@ -142,6 +170,7 @@ export const liteAgent: readonly OffchainFigure[] = (
     ["liteAgentKilobytes", "kB of the static and stripped program for MIPS", 600, size, "cmake"],
     ["liteAgentResidentKilobytes", "kB at the peak of `swarmkeep-lite run` on x86-64", 2_048, resident, "step"],
     ["liteOverStepResident", "of the peak of `step ca renew --daemon`", 0.06, resident, "step"],
+    ["liteSignOverNode", "of the time of `swarmkeep message sign`, for one reading", undefined, signing, "cmake"],
     ["liteWireMegabytesPerMonth", `${MONTH} --no-crl\`, with headers of TCP and IP`, 1, wire, "cmake"],
     [
       "liteListWireMegabytesPerMonth",
