@@ -24,6 +24,7 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
 
   // Options of swarmkeep-lite and mosquitto_pub.
   "docs/devices/small-devices.md": "--key-group --max-list --proxy --verbose --insecure",
+  "docs/devices/networks.md": "--proxy",
 
   // Options of other tools.
   "deploy/Containerfile": "--publish --network",
