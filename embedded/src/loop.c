@@ -101,7 +101,7 @@ static void note_failure(sk_progress *progress, unsigned server, sk_status probl
   }
 }
 
-/* Keeps the longest waits of the round in order. That at position f is no longer than an honest member's. */
+/* Keeps the longest waits of the round in order. The one at position f is at most an honest member's. */
 static void note_wait(sk_session *session, sk_bytes headers) {
   uint16_t wait = (uint16_t)sk_min(sk_header_number(headers, SK_TEXT("retry-after:")), RETRY_AFTER_LIMIT);
   for (size_t i = 0; i < SK_COUNT(session->waits); i++) {

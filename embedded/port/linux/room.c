@@ -1,4 +1,4 @@
-/* Tells how much memory and disk are free. The kernel grants more memory than it has, and then kills a process. */
+/* Measures the free memory and disk space. The kernel grants more memory than it has, and then kills a process. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>

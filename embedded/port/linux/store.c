@@ -100,7 +100,7 @@ static copy_mark mark_of(const store *it) {
   return mark;
 }
 
-/* Whoever can write a copy chooses whom the device trusts. A spool's file, which strangers fill, lacks S_IRUSR. */
+/* Any account that can write a copy controls the device's trust. A spool, with unverified bytes, lacks S_IRUSR. */
 static bool is_own_copy(const struct stat *info) {
   return S_ISREG(info->st_mode) && !is_of_stranger(info) && (info->st_mode & (S_IRUSR | S_IWGRP | S_IWOTH)) == S_IRUSR;
 }

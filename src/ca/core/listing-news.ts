@@ -25,7 +25,8 @@ export function listingIn(headers: Readonly<Record<string, unknown>> | undefined
 }
 
 /**
- * Tells a small device which entries the CRL has, since a head's root does not cover single certificates.
+ * Returns the header that identifies the CRL's entries to a small device, since a head's root does not cover
+ * single certificates.
  * @param tag the `contentTag` of these entries
  */
 export function entriesHeaders(tag: string | undefined): Record<string, string> {
