@@ -9,6 +9,7 @@ import { defineConfig, task } from "hardhat/config";
 import { ArgumentType } from "hardhat/types/arguments";
 
 import { PROFILE } from "./scripts/tooling/compiler-settings.mjs";
+import { builtPlugin } from "./scripts/tooling/hardhat/built-plugin.js";
 import { committedContracts } from "./scripts/tooling/hardhat/committed-contracts.js";
 import { compiler } from "./scripts/tooling/hardhat/compiler.js";
 import { meshModuleAdvice } from "./scripts/tooling/hardhat/mesh-module-advice.js";
@@ -38,6 +39,7 @@ export default defineConfig({
     hardhatNetworkHelpers,
     hardhatTypechain,
     hardhatVerify,
+    builtPlugin, // swarmkeep/hardhat
     // Described in docs/internals/contracts.md.
     committedContracts,
     compiler,

@@ -20,6 +20,7 @@ const LAYERS = [
   ["daemon", "explorer", "invitation", "registrar", "terminal"],
   ["commands"],
   ["local", "testing"],
+  ["hardhat"],
   ["api"],
   ["demo"],
   ["cli"],
@@ -151,8 +152,9 @@ describe("architecture", () => {
     expect([...loadedWith("cli/program.ts")].filter((path) => path.startsWith("demo/"))).to.deep.equal([]);
   });
 
-  it("imports the test mesh, which holds a whole group key, only in swarmkeep/testing", () => {
-    const mayUse = ({ top, path }: Source): boolean => top === "testing" || path === "api/testing.ts";
+  it("imports the test mesh, which holds a whole group key, only in swarmkeep/testing and the Hardhat plugin", () => {
+    const mayUse = ({ top, path }: Source): boolean =>
+      ["testing", "hardhat"].includes(top) || path === "api/testing.ts";
     expect(violations((from, to) => to.top === "testing" && !mayUse(from))).to.deep.equal([]);
   });
 

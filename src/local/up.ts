@@ -4,7 +4,6 @@ import { type Command, Option } from "commander";
 
 import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
-import { MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE } from "../base/statements/quorum.js";
 import { parseCount, checkedScope, parseDuration } from "../base/runtime/option-values.js";
 import { type CommandContext, action } from "../terminal/command.js";
 import { LOCAL_CONTEXT, OWN_MESH, checkedContextName } from "../terminal/contexts.js";
@@ -18,6 +17,7 @@ import { firstDeviceSteps } from "./first-device.js";
 import { type FirstKey, firstKeySteps, localCustomer, startCustodian } from "./local-custody.js";
 import { expectGeth } from "../chain/geth/geth-program.js";
 import { provideIssuer } from "./local-issuer.js";
+import { LIMITS } from "./limits.js";
 import { type LocalAcme, provideAcme } from "./local-acme.js";
 import { provideContext } from "./local-context.js";
 import { type LocalMesh, bringUp, holdEpoch, together } from "./local-mesh.js";
@@ -46,14 +46,6 @@ import {
 const DEFAULTS = { validators: 4, scopes: ["grp:local"] } as const;
 /** Maximum number of scopes in a grant (`MAXIMUM_SCOPES` of contracts/FleetRegistry.sol). */
 const MAXIMUM_SCOPES = 8;
-/** Each spare validator is another process on this machine. */
-const MAXIMUM_SPARES = 8;
-/** Lower ports are reserved for system services. */
-const LOWEST_PORT = 1_024;
-const HIGHEST_PORT = 65_000;
-
-/** Seconds between two rotations. */
-const EPOCH = { minimum: 60, maximum: 365 * 86_400 } as const;
 
 const CHAIN_PROGRAMS = ["anvil", "geth"] as const;
 type ChainProgram = (typeof CHAIN_PROGRAMS)[number];
@@ -281,7 +273,8 @@ function acmeSettingsOf({ acmeNetwork = [], acmeResolver }: UpOptions, domains: 
 }
 
 function givenSettings({ validators, spares, port, scope, node, rpc, rotate }: UpOptions): GivenSettings {
-  const count = validators && parseCount(validators, "--validators", MAXIMUM_COMMITTEE, MINIMUM_COMMITTEE);
+  const count =
+    validators && parseCount(validators, "--validators", LIMITS.validators.maximum, LIMITS.validators.minimum);
   if (scope !== undefined && scope.length > MAXIMUM_SCOPES) {
     throw new SwarmkeepError(`--scope accepts up to ${MAXIMUM_SCOPES} scopes, not ${scope.length}`, {
       kind: "usage",
@@ -291,12 +284,12 @@ function givenSettings({ validators, spares, port, scope, node, rpc, rotate }: U
   }
   return {
     validators: count || undefined,
-    spares: spares === undefined ? undefined : parseCount(spares, "--spares", MAXIMUM_SPARES),
-    port: port === undefined ? undefined : parseCount(port, "--port", HIGHEST_PORT, LOWEST_PORT),
+    spares: spares === undefined ? undefined : parseCount(spares, "--spares", LIMITS.spares.maximum),
+    port: port === undefined ? undefined : parseCount(port, "--port", LIMITS.port.maximum, LIMITS.port.minimum),
     scopes: scope?.map(checkedScope),
     node,
     rpc: rpc === undefined ? undefined : checkedNodeUrl(rpc),
-    epochSeconds: rotate === undefined ? undefined : parseDuration(rotate, "--rotate", EPOCH),
+    epochSeconds: rotate === undefined ? undefined : parseDuration(rotate, "--rotate", LIMITS.epochSeconds),
   };
 }
 

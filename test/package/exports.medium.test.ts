@@ -11,7 +11,8 @@ import { packBuild } from "./built-package.js";
 
 const PAGE = readFileSync("docs/begin/install.md", "utf8");
 const { exports } = JSON.parse(readFileSync("package.json", "utf8")) as { exports: object };
-const ENTRIES = Object.keys(exports).map((name) => `swarmkeep${name.slice(1)}`);
+/** The plugin needs Hardhat: hardhat-example.scenario.test.ts loads it. */
+const ENTRIES = Object.keys(exports).flatMap((name) => (name === "./hardhat" ? [] : `swarmkeep${name.slice(1)}`));
 
 /** Prints "loads" or the error's code for each argument. A file that is not a module has to be readable. */
 const PROBE = `

@@ -1,0 +1,18 @@
+/** The plugin object. Every Hardhat command loads this file, so hooks and actions are imported on first use. */
+import { definePlugin } from "hardhat/plugins";
+import type { HardhatPlugin } from "hardhat/types/plugins";
+
+// oxlint-disable-next-line import/no-unassigned-import -- extends Hardhat's types for projects that import the plugin
+import "./type-extensions.js";
+
+/**
+ * The plugin, for `plugins` in `hardhat.config.ts`. It adds the section `swarmkeep`, the network `swarm`, and the task
+ * `swarm` with its subtasks.
+ */
+export const swarmkeep: HardhatPlugin = definePlugin({
+  id: "swarmkeep",
+  npmPackage: "swarmkeep",
+  hookHandlers: {
+    config: () => import("./config.js"),
+  },
+});
