@@ -1,6 +1,4 @@
 /** The processes of the founding validators on this machine. */
-import { parseListen } from "../base/net/endpoint.js";
-import { portsOrFree } from "../base/net/free-ports.js";
 import type { Progress } from "../terminal/progress.js";
 import type { Absences } from "./absences.js";
 import { approveOwnRepair } from "./local-repairs.js";
@@ -20,7 +18,7 @@ export interface RunningValidators {
 
 /**
  * Starts a validator, and lists it in `running`.
- * @param ended its previous process, whose side port is reused because the explorer reads metrics there
+ * @param ended its previous process, which it replaces there
  */
 export async function startLocalValidator(
   workspace: Workspace,
@@ -28,8 +26,7 @@ export async function startLocalValidator(
   number: number,
   ended?: ValidatorProcess,
 ): Promise<ValidatorProcess> {
-  const [name, side] = [validatorName(number), ended?.ready["side"]];
-  const [sidePort] = typeof side === "string" ? await portsOrFree([parseListen(side).port]) : [];
+  const name = validatorName(number);
   const dataFolder = validatorFolder(workspace, number);
   const started = await startValidatorProcess({
     name,
@@ -39,7 +36,6 @@ export async function startLocalValidator(
     logFile: workspace.folder.file("logs", `validator-${number}.log`),
     signal: running.stop.signal,
     holdsEpoch: running.holdsEpoch,
-    sidePort,
     onShareRequest: (request) => void approveOwnRepair(workspace, dataFolder, request),
   });
   // Sort by name: validators become ready in any order, and users rely on the first validator's address.

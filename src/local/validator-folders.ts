@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { parseListen } from "../base/net/endpoint.js";
-import { portsOrFree } from "../base/net/free-ports.js";
+import { freePorts, portsOrFree, reservePorts } from "../base/net/free-ports.js";
 import { readIfPresent } from "../base/runtime/atomic-file.js";
 import { type DataFolder, hasDataFolder, openDataFolder } from "../base/runtime/data-folder.js";
 import { LIGHT_KDF } from "../base/runtime/sealed-file.js";
@@ -57,6 +57,8 @@ export async function initialiseAll(
 ): Promise<ReadonlyMap<number, GenesisMember>> {
   return progress.step("validators", async () => {
     const members = new Map<number, GenesisMember>();
+    // Nothing listens on these ports yet, so they could be chosen as side ports.
+    await reservePorts([workspace.gatewayPort, ...workspace.validatorPorts]);
     const spare = await sparePorts(workspace);
     for (const [i, port] of workspace.validatorPorts.entries()) {
       if (elsewhere.includes(i + 1)) continue;
@@ -66,7 +68,8 @@ export async function initialiseAll(
         const folder = (opened = await openDataFolder(path, "validator"));
         const existing = await readIfPresent(folder.file("member.json"));
         const before = existing && (await readSettings(path));
-        const settings = settingsOf(port, spare.slice(2 * i, 2 * i + 2), before, given);
+        const sidePort = await sidePortOf(before);
+        const settings = { ...settingsOf(port, spare.slice(2 * i, 2 * i + 2), before, given), sidePort };
         const initialise = (): Promise<string> =>
           initialiseValidator(folder, workspace.passphrase, { settings, cost: LIGHT_KDF });
         if (existing !== undefined && !isDeepStrictEqual(settings, before)) await initialise();
@@ -97,6 +100,15 @@ function sparePorts({ validatorPorts }: Workspace): Promise<readonly number[]> {
   return portsOrFree(following);
 }
 
+/**
+ * Returns the stored side port, unless it is taken. It is never 0: the explorer learns it once, and has to find the
+ * validator there after any restart.
+ */
+async function sidePortOf(before: ValidatorSettings | undefined): Promise<number> {
+  const [port] = await (before?.sidePort ? portsOrFree([before.sidePort]) : freePorts(1));
+  return port as number;
+}
+
 function settingsOf(
   port: number,
   [est, p256]: readonly number[],
@@ -111,7 +123,6 @@ function settingsOf(
     listen,
     endpoint: listen,
     scope: SCOPE,
-    sidePort: 0,
     announce: ["127.0.0.1"],
     ...before,
     ...(lacks(before?.estListen) && { estListen: `127.0.0.1:${est}`, estEndpoint: `${name}:${est}` }),

@@ -12,8 +12,6 @@ export interface ValidatorProcessOptions {
   readonly signal: AbortSignal;
   /** Whether the validator postpones committee rotation until a message tells it to resume. */
   readonly holdsEpoch?: boolean | undefined;
-  /** Overrides the side port in the validator's settings. */
-  readonly sidePort?: number | undefined;
   /** Called whenever the validator tries to have its share repaired. */
   readonly onShareRequest?: (request: ShareRequest) => void;
 }
@@ -24,7 +22,6 @@ export type ValidatorProcess = DaemonProcess;
 export async function startValidatorProcess(options: ValidatorProcessOptions): Promise<ValidatorProcess> {
   const { name, dataFolder, meshFile, passphraseFile, logFile, signal, holdsEpoch = false } = options;
   const words = ["validator", "run", "--data", dataFolder, "--mesh", meshFile, "--passphrase-file", passphraseFile];
-  if (options.sidePort !== undefined) words.push("--side-port", String(options.sidePort));
   const messages = { firstMessage: { holdsEpoch }, onMessage: options.onShareRequest };
   return startDaemon({ name, words, logFile, endCode: "validator-ended", signal, ...messages });
 }
