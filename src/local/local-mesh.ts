@@ -268,7 +268,7 @@ async function found(
       const mesh = await operator.meshFile();
       if (deployModule !== undefined)
         progress.say("  The Ignition module runs only for a new mesh: restart the node to deploy it.");
-      return { detail: `as before, trust anchor ${mesh.anchor}`, value: mesh };
+      return { detail: `as before, mesh ${bytesToHex(mesh.meshId).slice(0, 8)}`, value: mesh };
     }
     const chainId = await Endpoint.chainIdAt(node.url);
     const endpoint = new Endpoint({ url: node.url, chainId });

@@ -6,6 +6,7 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import type { CommandContext } from "../terminal/command.js";
 import { publicFolder } from "./local-issuer.js";
 import type { LocalMesh } from "./local-mesh.js";
+import { chainReport } from "./up-report.js";
 import { validatorFolder, validatorsElsewhere } from "./validator-folders.js";
 import type { Workspace } from "./workspace.js";
 
@@ -27,17 +28,18 @@ export async function expectAllHere(workspace: Workspace): Promise<void> {
   );
 }
 
-export function reportSpread(context: CommandContext, { workspace, mesh, running, elsewhere }: LocalMesh): void {
-  const [rpc, explorer] = [mesh.rpc[0], running.explorer?.url];
+export function reportSpread(context: CommandContext, local: LocalMesh): void {
+  const { workspace, running, elsewhere } = local;
+  const [chain, explorer] = [chainReport(local), running.explorer?.url];
   const meshFile = workspace.folder.file("operator", "mesh.json");
   const validators = running.validators.map(({ ready }) => String(ready["listening"]));
   const files = { meshFile, roots: publicFolder(workspace), passphraseFile: workspace.passphraseFile };
   context.print(
-    { ready: true, rpc, chainId: mesh.chainId, explorer, ...files, validators, elsewhere },
+    { ready: true, ...chain.fields, explorer, ...files, validators, elsewhere },
     [
       "",
       `explorer     ${explorer}`,
-      `chain        ${rpc}, chain id ${mesh.chainId}`,
+      ...chain.lines,
       `mesh file    ${meshFile}`,
       `validators   ${validators.join(", ") || "none on this machine"}`,
       `elsewhere    ${elsewhere.join(", ")}: their folders are not in ${workspace.folder.file("validators")}`,

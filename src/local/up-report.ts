@@ -16,16 +16,31 @@ import { programWords } from "./program-words.js";
 
 const TUTORIAL = fileURLToPath(new URL("docs/begin/tutorial.md", PACKAGE_FOLDER));
 
+interface ChainReport {
+  readonly fields: { readonly rpc: string | undefined; readonly chainId: bigint; readonly anchor: string };
+  readonly lines: readonly string[];
+}
+
+/** Returns what an application on the chain needs. After a move, the mesh file still names the first anchor. */
+export function chainReport({ mesh: { rpc, chainId }, ledger }: LocalMesh): ChainReport {
+  const { anchor } = ledger.addresses;
+  return {
+    fields: { rpc: rpc[0], chainId, anchor },
+    lines: [`chain        ${rpc[0]}, JSON-RPC with chain id ${chainId}`, `anchor       ${anchor} (for your contracts)`],
+  };
+}
+
 export async function reportReady(
   context: CommandContext,
-  { workspace, mesh, running }: LocalMesh,
+  local: LocalMesh,
   next: readonly string[],
   custody: FirstKey,
   acme: LocalAcme | undefined,
   contextName: string | undefined,
 ): Promise<void> {
+  const { workspace, mesh, running } = local;
+  const chain = chainReport(local);
   const hasSpare = (await spareFingerprintOf(workspace.folder.file("operator"))) !== undefined;
-  const rpc = mesh.rpc[0];
   const meshFile = workspace.folder.file("operator", "mesh.json");
   const explorer = running.explorer?.url;
   const inventory = String(running.explorer?.ready["inventoryUrl"]);
@@ -39,8 +54,7 @@ export async function reportReady(
   context.print(
     {
       ready: true,
-      rpc,
-      chainId: mesh.chainId,
+      ...chain.fields,
       explorer,
       inventory,
       meshFile,
@@ -59,7 +73,7 @@ export async function reportReady(
       "",
       `explorer     ${explorer}`,
       `inventory    ${inventory} (keep this address private)`,
-      `chain        ${rpc}, chain id ${mesh.chainId}`,
+      ...chain.lines,
       `mesh file    ${meshFile}`,
       `roots        ${publicFolder(workspace)}: root.pem, p256-root.pem (experimental) and their CRLs`,
       ...(hasSpare

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { expect } from "chai";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
+import { readMeshFile } from "../../src/base/runtime/mesh-file.js";
 import type { Page } from "../../src/explorer/lines.js";
 import type { KeyLine, KnownStandings } from "../../src/explorer/views/keys/view.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
@@ -131,6 +132,8 @@ describe("swarmkeep up", () => {
     const [port = 0] = await freePorts(6);
     const first = await up(["--data", folder, "--validators", "4", "--port", String(port), "--rotate", "1d"]);
     expect(first.printed).to.contain(`http://127.0.0.1:${port},`);
+    const { anchor } = await readMeshFile(join(folder, "operator", "mesh.json"));
+    expect(first.printed).to.match(new RegExp(`^anchor +${anchor} `, "m"));
     const explorer = /^explorer +(http:\S+)$/m.exec(first.printed)?.[1];
     // The explorer reads the chain and the validators at intervals, and may still show the time of the founding.
     await eventually("the explorer finds the mesh healthy", async () => {
@@ -187,7 +190,7 @@ describe("swarmkeep up", () => {
     const shown = await succeed(["mesh", "names", "show", "--mesh", join(folder, "operator", "mesh.json")]);
     expect(shown).to.match(/ "O=süd 1" for .*\n.* URI=urn:a:\* for .*\n.* usage=codeSigning for /);
     const lines = second.printed.split("\n").map((line) => JSON.parse(line) as Record<string, unknown>);
-    expect(lines.at(-1)).to.include({ ready: true, rpc: `http://127.0.0.1:${port}` });
+    expect(lines.at(-1)).to.include({ ready: true, rpc: `http://127.0.0.1:${port}`, anchor });
     expect(await readFile(join(folder, "operator", "mesh.json"), "utf8")).to.equal(mesh);
     const { est, acme } = lines.at(-1) as { est: string[]; acme: { names: string[]; next: [string, string] } };
     expect(first.printed, "the same ports").to.contain(`EST          ${est.join(", ")}`);
