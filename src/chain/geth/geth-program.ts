@@ -16,6 +16,8 @@ export const GETH = "geth";
 const TESTED = "1.17.12";
 const OLDEST_MINOR = 17;
 const FUNDS = 10n ** 27n;
+/** As many as Hardhat's node funds. */
+const FUNDED_ACCOUNTS = 20;
 /** As on Ethereum, and geth's default target. */
 const GAS_LIMIT = 60_000_000;
 const BLOCK_FORKS = "homestead eip150 eip155 eip158 byzantium constantinople petersburg istanbul berlin london";
@@ -71,9 +73,11 @@ export async function osakaRules(chainId: number): Promise<{ config: object; con
   };
 }
 
-/** Returns a genesis with funds for the account that anvil funds first. */
+/** Returns a genesis with funds for the development accounts of Hardhat and anvil. */
 export async function localGenesis(): Promise<string> {
   const { config, contracts } = await osakaRules(Number(LOCAL_CHAIN_ID));
+  const parent = HDNodeWallet.fromPhrase(LOCAL_MNEMONIC, "", "m/44'/60'/0'/0");
+  const accounts = Array.from({ length: FUNDED_ACCOUNTS }, (_, index) => parent.deriveChild(index).address);
   return JSON.stringify({
     config,
     difficulty: "0x0",
@@ -81,7 +85,7 @@ export async function localGenesis(): Promise<string> {
     timestamp: toQuantity(Math.floor(Date.now() / 1000) - 1),
     alloc: {
       ...contracts,
-      [HDNodeWallet.fromPhrase(LOCAL_MNEMONIC).address]: { balance: toQuantity(FUNDS) },
+      ...Object.fromEntries(accounts.map((account) => [account, { balance: toQuantity(FUNDS) }])),
     },
   });
 }

@@ -1,6 +1,7 @@
 /** JSON-RPC methods of the persistent chain: history comes from the store, state from the engine. */
 import * as v from "../../base/encoding/schema.js";
 import { isJsonObject } from "../../base/statements/json.js";
+import { METADATA_METHOD, hardhatMetadata } from "../hardhat-metadata.js";
 import { type KeptBlock, type RpcLog, quantity } from "./blocks.js";
 import type { ChainStore } from "./chain-store.js";
 import type { Outcome } from "./engine.js";
@@ -64,6 +65,8 @@ export async function answer(
   const result = fromHistory(store, method, params);
   if (result !== undefined) return { result };
   if (method === "eth_maxPriorityFeePerGas") return { result: quantity(TIP) };
+  // Each transaction gets a block at once, and none is undone, so Ignition need not wait for five confirmations.
+  if (method === "hardhat_getAutomine") return { result: true };
   if (SUBMITS.test(method)) return producer.submit(method, params);
   if (FUNDS.test(method)) return producer.alter(method, params);
   if (READS.some((names) => names.test(method))) return producer.read(method, params);
@@ -107,6 +110,8 @@ function fromHistory(store: ChainStore, method: string, [first, second]: readonl
     }
     case "eth_getLogs":
       return logsOf(store, first);
+    case METADATA_METHOD:
+      return hardhatMetadata((store.block(0) as KeptBlock).block.hash, (store.block(store.newest) as KeptBlock).block);
     default:
       return undefined;
   }

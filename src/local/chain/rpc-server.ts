@@ -2,12 +2,12 @@
  * The persistent local chain's server on loopback: JSON-RPC over HTTP and WebSocket, with subscriptions to new block
  * headers and logs.
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 
 import { type WebSocket, WebSocketServer } from "ws";
 
 import * as v from "../../base/encoding/schema.js";
-import { type HttpLimits, plainServer } from "../../base/net/http-listener.js";
+import { type BoundedServer, type HttpLimits, plainServer } from "../../base/net/http-listener.js";
 import { type KeptBlock, quantity } from "./blocks.js";
 import type { Outcome } from "./engine.js";
 import { type LogFilter, RPC_ERROR, RpcError, logFilter, matchingLogs } from "./methods.js";
@@ -47,13 +47,19 @@ export interface RpcServer {
   close(): Promise<void>;
 }
 
+/** Creates an HTTP server with the limits of a chain's port. */
+export function chainServer(listener: RequestListener): BoundedServer {
+  const http = plainServer(LIMITS, listener);
+  http.server.keepAliveTimeout = KEEP_ALIVE_MILLISECONDS;
+  return http;
+}
+
 /**
  * Starts the JSON-RPC server on loopback.
  * @throws SwarmkeepError `port-in-use`
  */
 export async function startRpcServer(port: number, handle: Handler): Promise<RpcServer> {
-  const http = plainServer(LIMITS, (request, response) => serve(request, response, handle));
-  http.server.keepAliveTimeout = KEEP_ALIVE_MILLISECONDS;
+  const http = chainServer((request, response) => serve(request, response, handle));
   const sockets = new Map<WebSocket, Subscriptions>();
   const upgrades = new WebSocketServer({ noServer: true, maxPayload: MAXIMUM.requestBytes });
   http.server.on("upgrade", (request, connection, head) => {

@@ -58,6 +58,10 @@ export class BlockProducer {
     return producer;
   }
 
+  get head(): Pick<Head, "number" | "hash"> {
+    return this.#head;
+  }
+
   /** Produces a block each second until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     for (;;) {

@@ -6,6 +6,8 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import * as v from "../../base/encoding/schema.js";
+import { freePorts } from "../../base/net/free-ports.js";
 import { LedgerError } from "../../ledger/errors.js";
 import { LOCAL_CHAIN_ID, type LocalNode } from "../../ledger/local-node.js";
 import { type NodeProcess, startNodeProcess } from "../../ledger/node-process.js";
@@ -15,8 +17,10 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { retry } from "../../base/runtime/retry.js";
 import { BlockProducer } from "./block-producer.js";
 import { GETH, GETH_OPTIONS, expectGeth, gethEnvironment, localGenesis } from "../../chain/geth/geth-program.js";
-import { type GethSocket, openGethSocket, serveOnLoopback } from "../../chain/geth/geth-socket.js";
+import { type GethSocket, askGeth, openGethSocket, serveOnLoopback } from "../../chain/geth/geth-socket.js";
+import { hardhatMetadata } from "../hardhat-metadata.js";
 import { RecentBlocks } from "./recent-blocks.js";
+import { LOOPBACK, type Relay, startRelay } from "./relay.js";
 
 export interface GethOptions {
   /** Folder for the genesis and settings files, geth's own folder `data`, and the journal `recent`. */
@@ -25,7 +29,6 @@ export interface GethOptions {
   readonly clock?: Clock;
 }
 
-const LOOPBACK = "127.0.0.1";
 export const ALONE = ["--nodiscover", "--maxpeers=0", "--nat=none"];
 /** geth's configuration file. It is needed because no command-line option closes the peer-to-peer port. */
 export const NO_PEER_PORT = '[Node.P2P]\nListenAddr = ""\nNoDial = true\n';
@@ -37,7 +40,7 @@ const EXIT_MILLISECONDS = 2_000;
 
 /**
  * Starts geth and a block a second, and resolves once it answers with all blocks of earlier starts.
- * @throws SwarmkeepError `geth-missing`, `node-ended`, `journal-damaged`
+ * @throws SwarmkeepError `geth-missing`, `node-ended`, `journal-damaged`, `port-in-use`
  */
 export async function startGethNode({ folder, port, clock }: GethOptions): Promise<LocalNode> {
   await expectGeth();
@@ -48,7 +51,9 @@ export async function startGethNode({ folder, port, clock }: GethOptions): Promi
   const recent = await RecentBlocks.open(join(folder, "recent"));
   let child: NodeProcess | undefined;
   let socket: GethSocket | undefined;
+  let relay: Relay | undefined;
   const close = async (): Promise<void> => {
+    await relay?.close();
     socket?.close();
     await child?.stop();
     await recent.close();
@@ -66,7 +71,10 @@ export async function startGethNode({ folder, port, clock }: GethOptions): Promi
     const producer = await BlockProducer.resume(socket, recent, clock);
     // geth answers requests for receipts with an error until a first block has started its indexer.
     await producer.produce();
-    await serveOnLoopback(socket, port);
+    const [gethPort = 0] = await freePorts(1);
+    await serveOnLoopback(socket, gethPort);
+    const first = await askGeth(socket, v.object({ hash: v.string() }), "eth_getBlockByNumber", "0x0", false);
+    relay = await startRelay({ port, gethPort, metadata: () => hardhatMetadata(first.hash, producer.head) });
     const stopping = new AbortController();
     const ended = supervise(producer.run(stopping.signal), child).finally(close);
     return {

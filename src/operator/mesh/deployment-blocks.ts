@@ -1,4 +1,5 @@
 /** Waits for blocks during a deployment, also on development chains, which produce none without transactions. */
+import { isChainOfUp } from "../../ledger/development-chain.js";
 import type { Endpoint } from "../../ledger/endpoint.js";
 import { LedgerError } from "../../ledger/errors.js";
 import { timedBlock } from "../../ledger/finality.js";
@@ -24,7 +25,7 @@ export async function minesOnDemand(endpoint: JsonRpc): Promise<boolean> {
     attempts: 3,
     delayAfter: (error) => (error instanceof LedgerError && error.code !== "rpc" ? 200 : undefined),
   });
-  return (await asked.catch(() => false)) === true;
+  return (await asked.catch(() => false)) === true && !(await isChainOfUp(endpoint));
 }
 
 /**

@@ -16,6 +16,7 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "docs/design/figures.md": "--ignore-scripts --omit",
   "docs/internals/contracts.md": "--hostname",
   "docs/operate/explorer.md": "--libraries-path",
+  "docs/operate/one-machine.md": "--deployment-id",
   "scripts/deploy-with-ignition.ts": "--network",
   "scripts/deploy.ts": "--network",
   "scripts/device-agent.ts": "--network",

@@ -2,10 +2,12 @@
 import { expect } from "chai";
 import { ZeroHash, concat, encodeRlp, toBeHex } from "ethers";
 
-import { type LocalNode, availableKinds } from "../../../src/ledger/local-node.js";
+import { expectDevelopmentChain } from "../../../src/ledger/development-chain.js";
+import { LOCAL_CHAIN_ID, type LocalNode, availableKinds } from "../../../src/ledger/local-node.js";
 import { JsonRpcSocket } from "../../../src/ledger/socket.js";
 import { startKeptChain } from "../../../src/local/chain/kept-chain.js";
 import { RPC_ERROR } from "../../../src/local/chain/methods.js";
+import { minesOnDemand } from "../../../src/operator/mesh/deployment-blocks.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
 import { deployRecorder } from "../../ledger/support/chain.js";
 import { failure } from "../../ledger/support/failure.js";
@@ -80,6 +82,14 @@ describe("the port of a kept chain", () => {
       expect((await failure(client.rpc(method, sent))).message).to.match(reason);
     }
     await expectUnchanged();
+  });
+
+  it("reports automine to Ignition, but does not pass as a development node", async () => {
+    expect(await client.rpc("hardhat_getAutomine")).to.equal(true);
+    const endpoint = { chainId: LOCAL_CHAIN_ID, label: "chain", send: (method: string) => client.rpc(method) };
+    expect(await minesOnDemand(endpoint)).to.equal(false);
+    const refusal = await expectDevelopmentChain(endpoint).catch((error: unknown) => error);
+    expect(refusal).to.have.property("code", "not-development-chain");
   });
 
   it("sets any balance, as scripts do that fund or drain an account", async () => {
