@@ -3,4 +3,4 @@
  * settings.
  */
 export { swarmkeep as default } from "../hardhat/plugin.js";
-export type { SwarmkeepConfig, SwarmkeepUserConfig } from "../hardhat/type-extensions.js";
+export type { NetworkMeshConfig, SwarmkeepConfig, SwarmkeepUserConfig } from "../hardhat/type-extensions.js";

@@ -5,6 +5,7 @@ import type { HardhatUserConfig } from "hardhat/types/config";
 import type { ConfigHooks, HardhatUserConfigValidationError } from "hardhat/types/hooks";
 
 import { LIMITS } from "../local/limits.js";
+import { meshSettingErrors, withMeshSettings } from "./network-setting.js";
 import type { SwarmkeepConfig } from "./type-extensions.js";
 
 /** Name of the network by which scripts reach the node of `hardhat swarm`. */
@@ -66,12 +67,13 @@ export default async (): Promise<Partial<ConfigHooks>> => ({
 
   async validateUserConfig(config) {
     const errors = sectionErrors(config.swarmkeep);
-    return errors.length > 0 ? errors : networkErrors(config);
+    return errors.length > 0 ? errors : [...networkErrors(config), ...meshSettingErrors(config)];
   },
 
   async resolveUserConfig(config, resolveVariable, next) {
     const resolved = await next(config, resolveVariable);
+    const networks = withMeshSettings(config, resolved);
     const settings = settingsOf(config);
-    return { ...resolved, swarmkeep: { ...settings, folder: resolve(resolved.paths.root, settings.folder) } };
+    return { ...resolved, networks, swarmkeep: { ...settings, folder: resolve(resolved.paths.root, settings.folder) } };
   },
 });

@@ -14,5 +14,9 @@ export const swarmkeep: HardhatPlugin = definePlugin({
   npmPackage: "swarmkeep",
   hookHandlers: {
     config: () => import("./config.js"),
+    network: () => import("./network.js"),
   },
+  conditionalDependencies: [
+    { condition: () => [import("@nomicfoundation/hardhat-ignition")], plugin: () => import("./ignition/plugin.js") },
+  ],
 });

@@ -1,4 +1,5 @@
 /** The plugin's additions to Hardhat's types. */
+import type { SwarmkeepConnection } from "./connection.js";
 
 /** The section `swarmkeep` of `hardhat.config.ts`. */
 export interface SwarmkeepUserConfig {
@@ -19,7 +20,36 @@ export interface SwarmkeepUserConfig {
 /** The section with its defaults, as `hre.config.swarmkeep` has it. `folder` is an absolute path. */
 export type SwarmkeepConfig = Required<SwarmkeepUserConfig>;
 
+/**
+ * The setting `swarmkeep` of a network, which names the mesh on its chain: by a context of `swarmkeep context`, or by
+ * the path of a mesh file, relative to the project's root.
+ */
+export type NetworkMeshConfig = { context: string; mesh?: never } | { mesh: string; context?: never };
+
+declare module "hardhat/types/network" {
+  // oxlint-disable-next-line no-unused-vars -- all declarations of an interface need the same type parameters
+  interface NetworkConnection<ChainTypeT extends ChainType | string = DefaultChainType> {
+    swarmkeep: SwarmkeepConnection;
+  }
+}
+
 declare module "hardhat/types/config" {
+  interface HttpNetworkUserConfig {
+    swarmkeep?: NetworkMeshConfig;
+  }
+
+  interface EdrNetworkUserConfig {
+    swarmkeep?: NetworkMeshConfig;
+  }
+
+  interface HttpNetworkConfig {
+    swarmkeep?: NetworkMeshConfig;
+  }
+
+  interface EdrNetworkConfig {
+    swarmkeep?: NetworkMeshConfig;
+  }
+
   interface HardhatUserConfig {
     swarmkeep?: SwarmkeepUserConfig;
   }

@@ -8,11 +8,10 @@ import { expect } from "chai";
 
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { packBuild } from "./built-package.js";
+import { LIBRARY_EXPORTS } from "./library-exports.js";
 
 const PAGE = readFileSync("docs/begin/install.md", "utf8");
-const { exports } = JSON.parse(readFileSync("package.json", "utf8")) as { exports: object };
-/** The plugin needs Hardhat: hardhat-example.scenario.test.ts loads it. */
-const ENTRIES = Object.keys(exports).flatMap((name) => (name === "./hardhat" ? [] : `swarmkeep${name.slice(1)}`));
+const ENTRIES = LIBRARY_EXPORTS.map((name) => `swarmkeep${name.slice(1)}`);
 
 /** Prints "loads" or the error's code for each argument. A file that is not a module has to be readable. */
 const PROBE = `

@@ -21,6 +21,7 @@ import { IS_LONG_RUN } from "../long-run.js";
 import { withTool } from "../tools.js";
 import { packBuild } from "./built-package.js";
 import { missingTargets } from "./targets.js";
+import { LIBRARY_EXPORTS } from "./library-exports.js";
 
 const CHECKOUT = fileURLToPath(new URL("../../", import.meta.url));
 /** Folders to search for programs: that of the running Node, and none of this checkout. */
@@ -194,8 +195,7 @@ describe("the package", function () {
   });
 
   it("has types for every export", async () => {
-    const { exports } = JSON.parse(readFileSync(join(CHECKOUT, "package.json"), "utf8")) as { exports: object };
-    const names = Object.keys(exports).filter((name) => !/\.(json|sol)$/.test(name));
+    const names = LIBRARY_EXPORTS.filter((name) => !/\.(json|sol)$/.test(name));
     expect(names).to.include("./verify");
     const lines = names.map(
       (name, i) => `import * as e${i} from "swarmkeep${name.slice(1)}";\nexport const n${i}: object = e${i};`,

@@ -51,7 +51,14 @@ const build: TaskOverrideActionFunction = async (args, hre, runSuper) => {
   return result;
 };
 
+/** `swarmkeep/hardhat` builds once more before Ignition does, in a conditional plugin. Only another one can wrap that. */
+const beforeSwarmkeep: HardhatPlugin = {
+  id: "swarmkeep:committed-contracts-outermost",
+  tasks: [override("ignition deploy", useArtifacts)],
+};
+
 export const committedContracts: HardhatPlugin = {
   id: "swarmkeep:committed-contracts",
   tasks: [override("build", build), ...USE_ARTIFACTS.map((name) => override(name, useArtifacts))],
+  conditionalDependencies: [{ condition: () => [], plugin: async () => ({ default: beforeSwarmkeep }) }],
 };

@@ -8,11 +8,11 @@ import { formatMeshFile, type MeshFile } from "../../../src/base/runtime/mesh-fi
 import { type Provisioning, encodeProvisioning } from "../../../src/ca/client/provisioning/provisioning.js";
 import { TASKS } from "../../../scripts/tooling/docs/library-pages.js";
 import { MESH, POLICY, PROVISIONING, VALIDATOR } from "../../../scripts/tooling/docs/settings-files.js";
+import { LIBRARY_EXPORTS } from "../../package/library-exports.js";
 
 describe("docs/reference", () => {
   it("has each entry point, and each of its functions with the example first", async () => {
-    const { exports } = JSON.parse(readFileSync("package.json", "utf8")) as { exports: object };
-    const entries = Object.keys(exports).flatMap((name) => /^\.\/(\w+)$/.exec(name)?.[1] ?? []);
+    const entries = LIBRARY_EXPORTS.flatMap((name) => /^\.\/(\w+)$/.exec(name)?.[1] ?? []);
     expect(Object.keys(TASKS)).to.have.members(entries);
     for (const entry of entries) {
       const values = Object.entries((await import(`../../../src/api/${entry}.js`)) as object);
