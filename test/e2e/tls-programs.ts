@@ -137,12 +137,14 @@ export class Programs {
 
   /**
    * Starts Squid as a caching forward proxy to 127.0.0.1, with the rules for freshness of Debian's configuration.
+   * @param directives precede its own rules of access
    * @returns its address, and a function that reads its log of requests
    */
-  async squid(): Promise<{ readonly address: string; log(): string }> {
+  async squid(directives = ""): Promise<{ readonly address: string; log(): string }> {
     const [[port = 0], folder] = [await freePorts(1), this.#folder()];
     const config = String.raw`
       http_port 127.0.0.1:${port}
+      ${directives}
       acl loopback dst -n 127.0.0.1
       http_access allow loopback
       http_access deny all
@@ -164,6 +166,14 @@ export class Programs {
     const words = ["-N", "-d", "1", "-n", `test${port}`, "-f", join(folder, "squid.conf")];
     await this.#start("squid", words, folder, UNPRIVILEGED).until(/Accepting HTTP Socket connections/);
     return { address: `127.0.0.1:${port}`, log: () => readFileSync(join(folder, "access.log"), "utf8") };
+  }
+
+  /** Starts tinyproxy with further directives. @returns its address */
+  async tinyproxy(directives: string): Promise<string> {
+    const [[port = 0], folder] = [await freePorts(1), this.#folder()];
+    writeFileSync(join(folder, "tinyproxy.conf"), `Port ${port}\nListen 127.0.0.1\n${directives}\n`);
+    await this.#start("tinyproxy", ["-d", "-c", "tinyproxy.conf"], folder).until(/Accepting connections/);
+    return `127.0.0.1:${port}`;
   }
 
   /** Starts nginx with a configuration for the port 8443, whose paths are relative to `files`. @returns its port */

@@ -1,8 +1,5 @@
 /** swarmkeep-lite behind tinyproxy and Squid, with a password. Both hand every request to the simulated mesh. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { chmodSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { connect } from "node:net";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -10,8 +7,7 @@ import { expect } from "chai";
 import { LISTED, listing, tokenWith } from "../../scripts/tooling/docs/vectors/tokens.js";
 import { output } from "../../scripts/tooling/packages/files.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
-import { freePorts } from "../../src/base/net/free-ports.js";
-import { eventually } from "../e2e/waiting.js";
+import { Programs } from "../e2e/tls-programs.js";
 import { expectNoSecret } from "../secrets.js";
 import { type Ran, run, withTool } from "../tools.js";
 import { hostAgent, quickClock } from "./built-agent.js";
@@ -22,49 +18,37 @@ const PASSWORD = "blue-otter";
 /** Without an IPv6 address, whose brackets tinyproxy 1.11.1 drops on the way to an upstream proxy. */
 const TOKEN = tokenWith({ ...listing(LISTED.p256), addresses: ["validator-3.example:7443"] });
 
-interface Proxy {
-  /** The options before the path of its configuration. */
-  readonly options: readonly string[];
-  readonly configuration: (port: number, upstream: number, passwords: string) => string;
-}
-
-const PROXIES: Record<string, Proxy> = {
-  tinyproxy: {
-    options: ["-d", "-c"],
-    configuration: (port, upstream) => `Port ${port}
-Listen 127.0.0.1
-BasicAuth till ${PASSWORD}
-Upstream http 127.0.0.1:${upstream}
-`,
-  },
-  squid: {
-    options: ["-N", "-n", `agent${process.pid}`, "-f"],
-    configuration: (port, upstream, passwords) => `http_port 127.0.0.1:${port}
-auth_param basic program /usr/lib/squid/basic_ncsa_auth ${passwords}
-acl known proxy_auth REQUIRED
-http_access allow known
-cache_peer 127.0.0.1 parent ${upstream} 0 no-query no-digest no-netdb-exchange
-never_direct allow all
-server_persistent_connections off
-visible_hostname localhost
-dns_nameservers 127.0.0.1
-pinger_enable off
-pid_filename none
-access_log none
-cache_log /dev/null
-shutdown_lifetime 0 seconds
-`,
+/** Each starts a proxy that hands all requests to a port on loopback, and returns the proxy's address. */
+const PROXIES: Record<string, (programs: Programs, upstream: number) => Promise<string>> = {
+  tinyproxy: (programs, upstream) =>
+    programs.tinyproxy(`BasicAuth till ${PASSWORD}\nUpstream http 127.0.0.1:${upstream}`),
+  async squid(programs, upstream) {
+    // Squid reads the passwords under its own account.
+    const shared = await scratchFolder();
+    chmodSync(shared, 0o755);
+    const passwords = join(shared, "passwords");
+    writeFileSync(passwords, `till:${output("openssl", ["passwd", "-apr1", PASSWORD]).trim()}\n`);
+    chmodSync(passwords, 0o644);
+    const { address } = await programs.squid(`
+      auth_param basic program /usr/lib/squid/basic_ncsa_auth ${passwords}
+      acl known proxy_auth REQUIRED
+      http_access allow known
+      cache_peer 127.0.0.1 parent ${upstream} 0 no-query no-digest no-netdb-exchange
+      never_direct allow all
+      server_persistent_connections off
+      cache deny all
+    `);
+    return address;
   },
 };
 
-for (const [name, { options, configuration }] of Object.entries(PROXIES)) {
+for (const [name, start] of Object.entries(PROXIES)) {
   const define = (): void =>
     void describe(`swarmkeep-lite behind ${name}`, function () {
       this.timeout(600_000);
-      const server = new FramingServer();
+      const [server, programs] = [new FramingServer(), new Programs()];
       let [program, work, address] = ["", "", ""];
       let clock: string[];
-      let proxy: ChildProcess;
 
       const file = (path: string): string => join(work, path);
       async function lite(login: string, ...words: string[]): Promise<Ran> {
@@ -81,27 +65,13 @@ for (const [name, { options, configuration }] of Object.entries(PROXIES)) {
       before(async () => {
         [program, work] = [hostAgent(), await scratchFolder()];
         clock = quickClock(work)(3_600);
-        const [upstream, [port = 0]] = [await server.start(), await freePorts(1)];
-        address = `127.0.0.1:${port}`;
         writeFileSync(file("token"), TOKEN);
         writeFileSync(file("key"), KEY);
-        // Squid reads the passwords under its own account.
-        const shared = await scratchFolder();
-        chmodSync(shared, 0o755);
-        const passwords = join(shared, "passwords");
-        writeFileSync(passwords, `till:${output("openssl", ["passwd", "-apr1", PASSWORD]).trim()}\n`);
-        chmodSync(passwords, 0o644);
-        writeFileSync(file("proxy.conf"), configuration(port, upstream, passwords));
-        proxy = spawn(name, [...options, file("proxy.conf")], { stdio: "ignore" });
-        await eventually("the proxy listens", async () => {
-          const socket = connect(port, "127.0.0.1");
-          await once(socket, "connect");
-          return socket.destroy();
-        });
+        address = await start(programs, await server.start());
       });
       beforeEach(() => server.reset());
       after(async () => {
-        if (proxy.kill()) await once(proxy, "exit");
+        await programs.stop();
         server.close();
         await removeScratchFolders();
       });
