@@ -98,7 +98,8 @@ static int do_without_validators(const signer *it, const check *failed) {
   if (!failure && identity.now == 0) failure = guess_time(it, &identity);
   if (failure) return failure;
   bool is_valid = data_folder_identity(it->data).now < it->kept.expires + it->data->given->grace_seconds;
-  bool has_proof = is_valid && takes_kept_proof(it, identity.index);
+  /* After the end of a hold, the stored proof may still show that hold. */
+  bool has_proof = is_valid && it->kept.standing == SK_STANDING_GOOD && takes_kept_proof(it, identity.index);
   if (!failed) return 0;
   report_as_warnings(has_proof);
   failure = check_report(it->data, failed);

@@ -226,6 +226,17 @@ withTool("cmake", "swarmkeep-lite", () =>
         for (const words of [[], ["--offline"]]) await expectEnd(signing(words), 4, "(revoked)");
       });
 
+      it("`sign` leaves out the proof of a hold whose end `run` has seen", async () => {
+        after(1);
+        mesh.isListed = true;
+        await expectEnd(signing(), 4, "(revoked)");
+        after(1);
+        mesh.isListed = false;
+        await expectEnd(checking(), 0);
+        const { stdout } = await expectEnd(signing(["--offline", `--out=${file("message")}`]), 0);
+        expect(stdout).to.contain("without a revocation proof");
+      });
+
       it("without validators, `sign` uses its proof until that expires, and then needs --grace or --offline", async () => {
         mesh.headLifetime = 2 * HOUR;
         await expectEnd(signing(), 0);
