@@ -159,6 +159,11 @@ void data_folder_save_or_warn(data_folder *it);
 /* Returns the device's identity, which is empty before a token is stored. */
 sk_identity data_folder_identity(const data_folder *it);
 
+/* ---- new_entries.c ---- */
+
+/* Returns whether a list has a serial number that a list in PEM lacks. A null or unreadable one lacks all. */
+bool list_has_new_entries(sk_bytes list, FILE *published);
+
 /* ---- kept_list.c: the revocation list, of which the agent has one copy in memory ---- */
 
 /* Loads the newer one of crl.der and, in `run`, of crl.pem, and shows it to the library. */
@@ -173,6 +178,9 @@ void kept_list_save_or_warn(data_folder *it);
 
 /* Returns whether the crl.pem of a folder has the list. */
 bool kept_list_is_in(data_folder *it, int folder);
+
+/* Opens the crl.pem of a folder, or returns null. */
+FILE *kept_list_open_published(int folder);
 
 /* ---- list_download.c: receives a list ---- */
 
@@ -263,15 +271,22 @@ int tls_folder_prepare(const data_folder *it);
  */
 int tls_folder_write(data_folder *it, tls_files *changed, int *list_failure);
 
+/* Returns whether crl.pem has gained an entry since the following function was last called, by any process. */
+bool tls_folder_has_new_revocations(const options *given);
+void tls_folder_forget_new_revocations(const options *given);
+
 /* Returns the names, separated by spaces. */
 tls_file_names tls_folder_names(tls_files files);
 
 /* ---- hook.c ---- */
 
-/* The user's command, which gets SWARMKEEP_FOLDER and SWARMKEEP_CHANGED as with `swarmkeep device run`. */
+/*
+ * The user's command, which gets SWARMKEEP_FOLDER and SWARMKEEP_CHANGED as with `swarmkeep device run`. It also gets
+ * SWARMKEEP_NEW_REVOCATIONS, since a small device has no openssl with which a hook could compare lists.
+ */
 
 /* Waits at most a minute for the command, and not for programs that it leaves in the background. */
-int hook_run(const char *script, const char *folder, const char *changed);
+int hook_run(const char *script, const char *folder, const char *changed, bool has_new_revocations);
 
 /* Ends a running hook. Safe in a signal handler. */
 void hook_stop(void);

@@ -15,7 +15,7 @@
 static volatile sig_atomic_t running;
 static volatile sig_atomic_t is_late;
 
-static void become_hook(const char *script, const char *folder, const char *changed) {
+static void become_hook(const char *script, const char *folder, const char *changed, bool has_new_revocations) {
   (void)setpgid(0, 0);
   /* Ignored and blocked signals outlast exec, also in a server that the hook starts. */
   for (int number = 1; number < NSIG; number++) (void)signal(number, SIG_DFL);
@@ -25,7 +25,9 @@ static void become_hook(const char *script, const char *folder, const char *chan
   const char *absolute = realpath(folder, NULL);
   int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
   if (nothing >= 0) (void)dup2(nothing, STDIN_FILENO);
-  if (setenv("SWARMKEEP_FOLDER", absolute ? absolute : folder, 1) == 0 && setenv("SWARMKEEP_CHANGED", changed, 1) == 0)
+  if (setenv("SWARMKEEP_FOLDER", absolute ? absolute : folder, 1) == 0 &&
+      setenv("SWARMKEEP_CHANGED", changed, 1) == 0 &&
+      setenv("SWARMKEEP_NEW_REVOCATIONS", has_new_revocations ? "yes" : "", 1) == 0)
     execl("/bin/sh", "sh", "-c", script, (char *)NULL);
   _exit(127);
 }
@@ -38,14 +40,14 @@ static void expire(int number) {
   (void)alarm(GRACE_SECONDS);
 }
 
-int hook_run(const char *script, const char *folder, const char *changed) {
+int hook_run(const char *script, const char *folder, const char *changed, bool has_new_revocations) {
   /* If the agent's parent has ignored this signal, the hook's status would be lost. */
   (void)signal(SIGCHLD, SIG_DFL);
   (void)signal(SIGALRM, expire);
   is_late = false;
   pid_t shell = fork();
   if (shell < 0) return report("hook-failed", "the hook cannot be started: %s", strerror(errno));
-  if (shell == 0) become_hook(script, folder, changed);
+  if (shell == 0) become_hook(script, folder, changed, has_new_revocations);
   (void)setpgid(shell, shell);
   running = shell;
   int status = 0;

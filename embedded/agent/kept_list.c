@@ -111,14 +111,17 @@ static void recall_stored(data_folder *it) {
   else if (!it->list.is_outdated) release(&it->list);
 }
 
-static void recall_published(data_folder *it, int folder) {
+FILE *kept_list_open_published(int folder) {
   struct stat info;
   int file = open_regular(folder, PUBLISHED_LIST_NAME, &info);
   FILE *text = file < 0 ? NULL : fdopen(file, "r");
-  if (!text) {
-    if (file >= 0) close(file);
-    return;
-  }
+  if (!text && file >= 0) close(file);
+  return text;
+}
+
+static void recall_published(data_folder *it, int folder) {
+  FILE *text = kept_list_open_published(folder);
+  if (!text) return;
   release(&it->list);
   spool decoded = {.folders = {folder, it->store.folder}, .limit = LONGEST_LIST, .file = -1};
   bool has_room = spool_decode_pem(&decoded, text);

@@ -53,7 +53,9 @@ static bool takes_hangup(agent *it, uint64_t milliseconds) {
 
 static int run_hook(agent *it) {
   const options *given = it->data->given;
-  int failure = hook_run(given->hook, given->out, tls_folder_names(it->changed).text);
+  bool has_new_revocations = tls_folder_has_new_revocations(given);
+  int failure = hook_run(given->hook, given->out, tls_folder_names(it->changed).text, has_new_revocations);
+  if (!failure && has_new_revocations) tls_folder_forget_new_revocations(given);
   /* A hook that gives the whole folder to a server has made the copy of the state unusable. */
   if (!store_is_saved(&it->data->store)) data_folder_save(it->data);
   it->is_hook_due = failure != 0;

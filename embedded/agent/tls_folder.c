@@ -14,6 +14,8 @@ enum { KEY, ANCHORS, LIST, CHAIN, FILE_COUNT };
 static const char *const NAMES[FILE_COUNT] = {"tls.key", "ca.crt", PUBLISHED_LIST_NAME, "tls.crt"};
 
 #define MOST_KEPT_KEYS 100
+/* An empty file. It exists from before crl.pem gains an entry until the hook has succeeded, and so outlasts a kill. */
+#define MARK_NAME ".new-revocations"
 
 /* Returns the owner and mode that the user has given a file, unless another user could have planted it. */
 static file_access access_of(int folder, const char *path, int file) {
@@ -78,6 +80,33 @@ static int stage_list(int folder, const char *path, file_content list, file_acce
   return file_stage(folder, NAMES[LIST], list, access) ? 0 : report_file(path, NAMES[LIST], "written");
 }
 
+/* Leaves the mark if the staged list has new entries. Without its mark, that list is discarded until the next try. */
+static int mark_new_revocations(int folder, const char *path, sk_bytes list) {
+  FILE *published = kept_list_open_published(folder);
+  bool has_new_entries = list_has_new_entries(list, published);
+  if (published) (void)fclose(published);
+  if (!has_new_entries || file_replace(folder, MARK_NAME, (file_content){NULL, NULL, 0})) return 0;
+  int failure = report_file(path, MARK_NAME, "written");
+  file_discard(folder, NAMES[LIST]);
+  return failure;
+}
+
+bool tls_folder_has_new_revocations(const options *given) {
+  int folder = folder_open(given->out);
+  if (folder < 0) return false;
+  struct stat info;
+  bool is_marked = fstatat(folder, MARK_NAME, &info, AT_SYMLINK_NOFOLLOW) == 0;
+  close(folder);
+  return is_marked;
+}
+
+void tls_folder_forget_new_revocations(const options *given) {
+  int folder = folder_open(given->out);
+  if (folder < 0) return;
+  (void)unlinkat(folder, MARK_NAME, 0);
+  close(folder);
+}
+
 /* Stages all files before it replaces any, so that a full disk cannot leave a key beside another's certificate. */
 static int replace(int folder, const options *given, const file_content contents[FILE_COUNT], tls_files *changed,
                    int *list_failure) {
@@ -96,6 +125,7 @@ static int replace(int folder, const options *given, const file_content contents
   if (!failure && contents[LIST].count > 0) {
     access[LIST] = access_of(folder, path, LIST);
     *list_failure = stage_list(folder, path, contents[LIST], access[LIST]);
+    if (!*list_failure && given->hook) *list_failure = mark_new_revocations(folder, path, *contents[LIST].parts);
     if (!*list_failure) staged |= 1U << LIST;
   }
   if (!failure && staged & 1U << KEY) failure = keep_foreign_key(folder, path);

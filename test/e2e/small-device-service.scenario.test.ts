@@ -64,7 +64,7 @@ describe("the service of swarmkeep-lite for OpenWrt", function () {
     await removeScratchFolders();
   });
 
-  it("the service starts a broker, survives an upgrade of the firmware, and makes the broker refuse a revoked device", async () => {
+  it("the service starts a broker, survives an upgrade of the firmware, and ends and refuses the connections of a revoked device", async () => {
     const [[port], list, tokens] = [await freePorts(1), join(work, "list.csv"), join(work, "tokens.csv")];
     writeFileSync(list, "Serial number\nGW-1\nR-1\n");
     await registrar("fleet", "add", "routers", "--scope=grp:local/routers", `--inventory=${list}`, `--out=${tokens}`);
@@ -78,6 +78,7 @@ describe("the service of swarmkeep-lite for OpenWrt", function () {
     writeFileSync(join(work, "broker.conf"), [`listener ${port} 127.0.0.1`, ...lines, ...rules, ""].join("\n"));
     const publish = `mosquitto_pub -h 127.0.0.1 -p ${port} --insecure --cafile tls/ca.crt --cert tls/tls.crt \
       --key tls/tls.key -t hello -m world -q 1`;
+    const publishAsGateway = publish.replaceAll("tls/", "/var/run/tls/");
 
     // The broker starts before the first files, and fails.
     await bootNewFirmware();
@@ -104,12 +105,20 @@ describe("the service of swarmkeep-lite for OpenWrt", function () {
     expect(await shell(`stat -c %U /proc/${broker}`)).to.equal("mosquitto");
     expect(await shell("stat -c %U:%G:%a /var/run/tls/tls.key")).to.equal("root:mosquitto:640");
 
-    await registrar("revoke", "--device", "R-1", "--reason", "keyCompromise");
-    await until(
-      `service swarmkeep-lite reload; ${publish} || grep 'certificate verify failed' ${BROKER}.log; ! ${publish}`,
-    );
-    await shell(publish.replaceAll("tls/", "/var/run/tls/"));
+    // A list that is written again with the same entries leaves a subscriber connected.
+    const subscribe = publish.replace("_pub", "_sub").replace("-m world", "");
+    await shell(`(${subscribe} || true; echo cut off) > received 2>&1 &`);
+    await until(`${publishAsGateway}; grep world received`);
+    await shell(`: > ${BROKER}.log; echo >> /var/run/tls/crl.pem; service swarmkeep-lite reload`);
+    await until(`grep 'Reloading config' ${BROKER}.log`);
     expect(await shell(`cat ${BROKER}.pid`)).to.equal(broker);
+    await until(`${publishAsGateway.replace("world", "reloaded")}; grep reloaded received`);
+
+    await registrar("revoke", "--device", "R-1", "--reason", "keyCompromise");
+    await until(`service swarmkeep-lite reload; ! ${publish} && grep 'certificate verify failed' ${BROKER}.log`);
+    await until(publishAsGateway.replace("world", "secret"));
+    await until("grep -E 'cut off|secret' received");
+    expect(await shell("cat received")).not.to.contain("secret");
     await until(`grep 'checking now' ${AGENT}.log`);
     expect(await shell(`cat ${AGENT}.log`)).not.to.contain("hook-failed");
   });

@@ -1,4 +1,4 @@
-/** swarmkeep-lite beside other programs, at a simulated mesh: the key's group, SIGHUP, and signed messages. */
+/** swarmkeep-lite beside other programs, at a simulated mesh: the key's group, SIGHUP, hooks, and signed messages. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmodSync, readFileSync, readdirSync, realpathSync, rmSync, statSync, writeFileSync } from "node:fs";
@@ -17,7 +17,7 @@ import { loadChecks } from "../../src/device/open.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { eventually } from "../e2e/waiting.js";
 import { type Ran, run, withTool } from "../tools.js";
-import { hostAgent, movedFile, quickClock } from "./built-agent.js";
+import { POWER_CUT_EXIT, hostAgent, movedFile, powerCut, quickClock } from "./built-agent.js";
 import { LOST, type SimulatedMesh } from "./simulated-mesh.js";
 import { KEY, TOKEN, meshWithoutDriver, proxyTo } from "./simulated-proxy.js";
 
@@ -142,6 +142,72 @@ withTool("cmake", "swarmkeep-lite", () =>
       it("a hook has no blocked or ignored signal", async () => {
         const { stdout } = await expectEnd(checking("--hook=exec grep -E '^Sig(Blk|Ign)' /proc/self/status"), 0);
         expect(stdout).to.match(/SigBlk:\s0+\nSigIgn:\s0+\n/);
+      });
+    });
+
+    describe("with the hook for systemd", () => {
+      const UNIT = readFileSync("embedded/service/swarmkeep-lite.service", "utf8");
+      const [RESTART, RELOAD] = ["restart mosquitto\n", "reload-or-restart mosquitto\n"];
+      /** A function stands in for systemctl. */
+      const hook = (then = ":"): string =>
+        `--hook=systemctl() { echo "$*"; ${then}; }; ${/^# +Environment="HOOK=(.*)"$/m.exec(UNIT)?.[1]}`;
+      function list(...others: number[]): void {
+        Object.assign(mesh, { others, milliseconds: mesh.milliseconds + 1000 * 7 * HOUR });
+      }
+      const calls = async (): Promise<string> =>
+        (await expectEnd(checking(hook()), 0)).stdout.replace(/^wrote.*\n/, "");
+
+      it("the agent restarts a server when the list gains an entry, and only then", async () => {
+        const many = Array.from({ length: 100 }, (_, index) => index + 10);
+        const steps: [number[], string][] = [
+          [[], RELOAD],
+          [[3, 5], RESTART],
+          [[3, 5], RELOAD],
+          [[3, 4, 5], RESTART],
+          [[4], RELOAD],
+          [[3], RESTART],
+          [many, RESTART],
+          [many.slice(50), RELOAD],
+          [[...many.slice(60), 120], RESTART],
+          [[], RELOAD],
+        ];
+        for (const [others, expected] of steps) {
+          list(...others);
+          const { stdout } = await expectEnd(checking(hook()), 0);
+          expect(stdout, String(others)).to.match(new RegExp(`^wrote .*crl.pem.*\n${expected}$`));
+        }
+      });
+
+      it("the agent restarts a server if the previous list is missing or damaged", async () => {
+        list(3, 4);
+        expect(await calls()).to.equal(RESTART);
+        const whole = readFileSync(file("tls/crl.pem"), "utf8");
+        for (const damaged of ["", "/".repeat(500), whole.slice(0, 200)]) {
+          writeFileSync(file("tls/crl.pem"), damaged);
+          expect(await calls()).to.equal(RESTART);
+        }
+      });
+
+      it("a restart stays due after a failed hook or a kill, also beyond the next list", async () => {
+        for (const [index, end] of ["false", "kill -KILL $PPID"].entries()) {
+          list(2 + index);
+          expect((await checking(hook(end))).code).not.to.equal(0);
+          list(2 + index);
+          expect([await calls(), await calls()]).to.deep.equal([RESTART, RELOAD]);
+        }
+      });
+
+      it("a restart stays due after a power cut at any step", async () => {
+        const cut = powerCut(work);
+        await calls();
+        for (let step = 1, code: unknown = POWER_CUT_EXIT; code === POWER_CUT_EXIT; step++) {
+          Object.assign(mesh, { others: [1 + step], milliseconds: mesh.milliseconds + 10_000 });
+          const words = [program, "run", "--once", `--out=${file("tls")}`, hook(), ...common()];
+          const ran = await run("env", [...cut(step), ...words]);
+          code = ran.code;
+          expect(ran.stdout + (await calls()), `step ${step}`).to.match(/^restart/m);
+          if (step === 1) expect(code).to.equal(POWER_CUT_EXIT);
+        }
       });
     });
 

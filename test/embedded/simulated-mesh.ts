@@ -56,6 +56,8 @@ export class SimulatedMesh {
   company: Uint8Array | undefined;
   headers = "";
   isListed = false;
+  /** Further entries of the list, each as the byte that fills its serial. */
+  others: readonly number[] = [];
   /** The key that it certifies. */
   device = LISTED.p256;
   issuer = "ed25519";
@@ -91,7 +93,11 @@ export class SimulatedMesh {
 
   list(base?: number): Uint8Array {
     const dates = { number: this.now, base, thisUpdate: this.now, nextUpdate: this.now + this.headLifetime };
-    const entries = this.isListed ? [{ serial: new Uint8Array(16).fill(1), revoked: NOW, reason: undefined }] : [];
+    const entries = [...(this.isListed ? [1] : []), ...this.others].map((byte) => ({
+      serial: new Uint8Array(16).fill(byte),
+      revoked: NOW,
+      reason: undefined,
+    }));
     return this.#signed(crlToSign({ ...dates, entries }, this.#issuer()));
   }
 

@@ -23,8 +23,8 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "scripts/rotation.ts": "--network",
   "src/base/runtime/installation.ts": "--global --prefix --allow-scripts --ignore-scripts",
 
-  // Options of swarmkeep-lite and mosquitto_pub.
-  "docs/devices/small-devices.md": "--key-group --max-list --proxy --verbose --insecure",
+  // Options and a variable of swarmkeep-lite, and options of mosquitto_pub.
+  "docs/devices/small-devices.md": "--key-group --max-list --proxy --verbose --insecure SWARMKEEP_NEW_REVOCATIONS",
   "docs/devices/networks.md": "--proxy",
 
   // Options of other tools.
