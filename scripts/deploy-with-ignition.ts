@@ -1,6 +1,6 @@
 // Does the same as deploy.ts, but Hardhat Ignition deploys the contracts from this checkout's artifacts:
 //   npx hardhat run scripts/deploy-with-ignition.ts --network localhost
-import { network } from "hardhat";
+import { config, network } from "hardhat";
 import { exitWithError, runLocalMesh } from "swarmkeep/local";
 
 import Mesh from "../deploy/modules/Mesh.js";
@@ -11,12 +11,14 @@ if (networkConfig.type !== "http") {
   process.exit(2);
 }
 
+const { folder, validators, spares, epochSeconds } = config.swarmkeep;
 await runLocalMesh({
   rpc: await networkConfig.url.getUrl(),
-  folder: ".swarmkeep.hardhat",
   context: "hardhat",
-  spares: 1, // four seats, drawn from five validators
-  epochSeconds: 60,
+  folder,
+  validators,
+  spares,
+  epochSeconds,
   // Each mesh has its own nonce, and so its own journal in deploy/deployments.
   deployModule: (parameters) => {
     const deploymentId = `mesh-${parameters.nonce.slice(2, 10)}`;

@@ -1,4 +1,5 @@
-// Deploys the contracts to a development node, and runs five validators and the explorer until Ctrl-C:
+// Does the work of `hardhat swarm` on a node that you run, without devices: deploys the contracts, and runs the
+// validators and the explorer until Ctrl-C.
 //   npx hardhat run scripts/deploy.ts --network localhost
 import { config, network } from "hardhat";
 import { exitWithError, runLocalMesh } from "swarmkeep/local";
@@ -9,12 +10,14 @@ if (networkConfig.type !== "http") {
   process.exit(2);
 }
 
+const { folder, validators, spares, epochSeconds } = config.swarmkeep;
 await runLocalMesh({
   rpc: await networkConfig.url.getUrl(),
-  folder: ".swarmkeep.hardhat",
   context: "hardhat",
-  spares: 1, // four seats, drawn from five validators
-  epochSeconds: 60,
+  folder,
+  validators,
+  spares,
+  epochSeconds,
   artifacts: [config.paths.artifacts, "ignition/deployments"], // the explorer decodes your own contracts
   onReady({ anchor, link, statusCommand }) {
     console.log(`\nexplorer      ${link("/")}`);

@@ -3,9 +3,9 @@ import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { makeFolder, readIfPresent } from "../../src/base/runtime/atomic-file.js";
+import { readIfPresent } from "../../src/base/runtime/atomic-file.js";
 import { withSender } from "../../src/committee/client/ledger.js";
-import { approve } from "../../src/committee/node/signing/approvals.js";
+import { approveIn } from "../../src/local/local-approvals.js";
 import { type LocalMesh, patiently, until } from "../../src/local/local-mesh.js";
 import { validatorFolder } from "../../src/local/validator-folders.js";
 import { HANDOVER } from "../../src/operator/proposals/kinds/handover.js";
@@ -21,11 +21,8 @@ export async function approveHandover(local: LocalMesh): Promise<() => Promise<u
   const { ledger, workspace, operator, running } = local;
   await until(running, "the probation is over", 600, async () => !(await ledger.contracts.groupKeys.inProbation()));
   const proposal = await HANDOVER.propose(ledger, { lifetime: "1d" }, (path) => readFile(path, "utf8"));
-  for (const number of VALIDATORS) {
-    const approvals = join(validatorFolder(workspace, number), "approvals");
-    await makeFolder(approvals);
-    await approve(approvals, HANDOVER.digest(proposal), HANDOVER.proposed(proposal).request);
-  }
+  const folders = VALIDATORS.map((number) => validatorFolder(workspace, number));
+  await approveIn(folders, HANDOVER.proposed(proposal));
   return () =>
     patiently(async () => {
       const validators = await local.validators();

@@ -5,9 +5,11 @@
  * In the examples, `folder` is the data folder of the mesh.
  */
 export {
+  type AddedDevice,
   type FleetDevice,
   type FleetOptions,
   type LocalMeshAddresses,
+  type NewCommittee,
   type OpenMesh,
   type RegisteredDevice,
   type RunLocalMeshOptions,
@@ -16,6 +18,8 @@ export {
   openLocalMesh,
   runLocalMesh,
 } from "../local/library.js";
+export type { LocalStatus } from "../local/local-status.js";
+export { type SampleSwarmOptions, runSampleSwarm } from "../local/sample-swarm.js";
 export type { DeployModule, ModuleParameters } from "../committee/client/module-deployer.js";
 export { REVOCATION_REASON } from "../base/statements/cose.js";
 export type { RevocationReasonName } from "../base/statements/revocation-reason.js";

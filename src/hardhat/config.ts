@@ -6,6 +6,7 @@ import type { ConfigHooks, HardhatUserConfigValidationError } from "hardhat/type
 
 import { LIMITS } from "../local/limits.js";
 import { meshSettingErrors, withMeshSettings } from "./network-setting.js";
+import { SAMPLE_DEVICES } from "../local/sample-districts.js";
 import type { SwarmkeepConfig } from "./type-extensions.js";
 
 /** Name of the network by which scripts reach the node of `hardhat swarm`. */
@@ -18,7 +19,7 @@ const DEFAULTS: SwarmkeepConfig = {
   validators: 4,
   spares: 1,
   epochSeconds: 60,
-  devices: 50,
+  devices: SAMPLE_DEVICES,
 };
 
 const isObject = (value: unknown): value is object =>

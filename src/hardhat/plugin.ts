@@ -4,6 +4,7 @@ import type { HardhatPlugin } from "hardhat/types/plugins";
 
 // oxlint-disable-next-line import/no-unassigned-import -- extends Hardhat's types for projects that import the plugin
 import "./type-extensions.js";
+import { TASKS } from "./tasks.js";
 
 /**
  * The plugin, for `plugins` in `hardhat.config.ts`. It adds the section `swarmkeep`, the network `swarm`, and the task
@@ -19,4 +20,5 @@ export const swarmkeep: HardhatPlugin = definePlugin({
   conditionalDependencies: [
     { condition: () => [import("@nomicfoundation/hardhat-ignition")], plugin: () => import("./ignition/plugin.js") },
   ],
+  tasks: TASKS,
 });

@@ -4,13 +4,16 @@ import { join, resolve } from "node:path";
 
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { Command } from "commander";
+import { ZeroAddress } from "ethers";
 
 import { makeFolder } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError, exitCode } from "../base/runtime/errors.js";
 import { waitForLock } from "../base/runtime/lock.js";
 import { readMeshFile } from "../base/runtime/mesh-file.js";
+import { parseCount } from "../base/runtime/option-values.js";
 import type { RevocationReasonName } from "../base/statements/revocation-reason.js";
 import { shellWord } from "../base/statements/shell.js";
+import { quotedText } from "../base/statements/text.js";
 import { register as deviceCommands } from "../commands/device/device.js";
 import { register as fleetCommands } from "../commands/fleet/fleet.js";
 import { register as shardCommands } from "../commands/shards/index.js";
@@ -22,17 +25,22 @@ import { withLedger } from "../committee/client/ledger.js";
 import type { DeployModule } from "../committee/client/module-deployer.js";
 import { type ExplorerAddress, linkTo } from "./explorer-links.js";
 import { explorerAddress } from "./explorer-process.js";
+import { LIMITS } from "./limits.js";
+import { joinLocally } from "./local-join.js";
 import { nothingRunning, untilRead } from "./local-mesh.js";
+import { type LocalStatus, localStatus } from "./local-status.js";
 import { deliveryOf, eraseCopy, provisionOne } from "./new-device.js";
-import { awaitCommitteeAfter } from "./next-committee.js";
+import { awaitCommitteeAfter, endEpoch } from "./next-committee.js";
 import { firstGranted, foundingWords, isBelowWholeGrant, ownScope } from "./own-scopes.js";
 import { programWords } from "./program-words.js";
 import { awaitReady } from "./ready-file.js";
+import { startSampleProcess } from "./sample-process.js";
 import { up } from "./up.js";
 import { PASSPHRASE_FILE } from "./workspace.js";
 
 /** How long a script waits while another one registers devices. */
 const LOCKED_MILLISECONDS = 120_000;
+const DEFAULT_FLEET = "devices";
 /** Hardhat's usual folders. Ignition's copies outlast the next compilation, which may use another build profile. */
 const ARTIFACTS = ["artifacts", "ignition/deployments"];
 /**
@@ -74,6 +82,8 @@ export interface RunLocalMeshOptions {
   readonly spares?: number;
   /** Seconds until a committee is replaced, at least 60; never by default. A mesh that exists keeps its setting. */
   readonly epochSeconds?: number;
+  /** Sample devices, which `runSampleSwarm` runs in another process after `onReady`: 0 to 200; 0 by default. */
+  readonly devices?: number;
   /** Folders with which the explorer decodes your own contracts; `artifacts` and `ignition/deployments` by default. */
   readonly artifacts?: readonly string[];
   /** Deploys the Ignition module in place of the built-in deployment. Not called for a mesh that exists. */
@@ -111,6 +121,22 @@ export interface FleetDevice extends RegisteredDevice {
   readonly token: string;
 }
 
+/** A device that has joined. Pass `folder` and `passphrase` to `openDevice`. */
+export interface AddedDevice extends RegisteredDevice {
+  readonly name: string;
+  /** The scope of its certificate. */
+  readonly scope: string;
+  /** False if it had joined before. */
+  readonly isNew: boolean;
+}
+
+/** The outcome of a rotation. The draw is random, so both lists of accounts can be empty. */
+export interface NewCommittee {
+  readonly epoch: number;
+  readonly joined: readonly string[];
+  readonly left: readonly string[];
+}
+
 /**
  * A running local mesh. Methods that send a transaction act as its registrar, the owner of the devices, and resolve
  * when the validators have read it.
@@ -126,6 +152,12 @@ export interface OpenMesh extends LocalMeshAddresses {
    */
   addFleet(name: string, devices: readonly string[], options?: FleetOptions): Promise<FleetDevice[]>;
   /**
+   * Registers a device in a named fleet, and has it join: `npx hardhat swarm add`. A repeated call returns the same device.
+   * @param fleet `devices` by default, whose scope is `grp:local/devices`
+   * @throws SwarmkeepError `revoked`, and those of `addFleet`
+   */
+  addDevice(name: string, fleet?: string): Promise<AddedDevice>;
+  /**
    * Creates the next version of a fleet's shards, in the way that it has: `swarmkeep shards generate`.
    * @param options `joint: false` lets the registrar generate the keys, and so know them
    * @throws SwarmkeepError `owner-needed` for a first version without that option: see `generateJointShards`
@@ -137,13 +169,25 @@ export interface OpenMesh extends LocalMeshAddresses {
    * @returns the owner's code, which a device from `registerDevice` needs for `pinOwner`
    */
   generateJointShards(fleet: number, owner: string): Promise<string>;
-  /** Revokes a device for good. @returns the hash of the transaction; undefined if the device was already revoked */
-  revoke(index: number, reason?: RevocationReasonName): Promise<string | undefined>;
+  /**
+   * Revokes a device for good.
+   * @param device its index or its name
+   * @returns the hash of the transaction; undefined if the device was already revoked
+   * @throws SwarmkeepError `no-such-device`, `ambiguous-device`, `bad-reason`
+   */
+  revoke(device: number | string, reason?: RevocationReasonName): Promise<string | undefined>;
   /**
    * Waits until a committee of a later epoch is in office. The draw may give it the same members.
    * @throws SwarmkeepError `no-rotation`, `mesh-not-running`, `too-slow`
    */
   awaitCommitteeAfter(epoch: bigint): Promise<void>;
+  /**
+   * Ends the epoch now, and waits until the next committee is in office.
+   * @throws SwarmkeepError `too-few-parts`, and those of `awaitCommitteeAfter`
+   */
+  rotate(): Promise<NewCommittee>;
+  /** Returns the state of the committee, and the number of devices in each fleet. */
+  status(): Promise<LocalStatus>;
 }
 
 /**
@@ -166,6 +210,7 @@ export async function runLocalMesh(options: RunLocalMeshOptions): Promise<void> 
     deployModule,
     onReady,
   } = options;
+  const devices = parseCount(String(options.devices ?? 0), "devices", LIMITS.devices.maximum);
   await up(
     contextOf({ data: folder, ...(context !== undefined && { context }) }),
     {
@@ -184,6 +229,7 @@ export async function runLocalMesh(options: RunLocalMeshOptions): Promise<void> 
         const meshFile = shellWord(workspace.folder.file("operator", "mesh.json"));
         const statusCommand = `${programWords()} mesh status ${name ? `--context ${name}` : `--mesh ${meshFile}`}`;
         onReady?.({ ...addressesOf(mesh.anchor, explorerAddress(running)), statusCommand });
+        if (devices > 0) running.closers.push(startSampleProcess(workspace.folder.path, devices));
       },
     },
   );
@@ -223,6 +269,18 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
     const lock = await waitForLock(turns, LOCKED_MILLISECONDS);
     return register().finally(() => lock.release());
   };
+  const addFleet: OpenMesh["addFleet"] = async (name, names, options) => {
+    const devices = names.map((one) => ({ serialNumber: one, name: one }));
+    const { fleet, tokens } = await inTurn(() =>
+      withSession(registrar, (session) => onboard(session, { ...options, name, devices, reissue: true })),
+    );
+    const passphrase = await registrar.passphrase(root);
+    return tokens.map(({ serialNumber, index, token }) => {
+      // By index, since a device's name can be any text.
+      const path = join(root, "fleets", name, String(index));
+      return { name: serialNumber, index, fleet, token, folder: path, passphrase };
+    });
+  };
   return {
     ...addressesOf(mesh.anchor, explorer),
     async registerDevice() {
@@ -243,17 +301,13 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
       await eraseCopy(registrar, name);
       return { index: Number(base), fleet: Number(fleet), folder: path, passphrase: await device.passphrase(path) };
     },
-    async addFleet(name, names, options) {
-      const devices = names.map((one) => ({ serialNumber: one, name: one }));
-      const { fleet, tokens } = await inTurn(() =>
-        withSession(registrar, (session) => onboard(session, { ...options, name, devices, reissue: true })),
-      );
-      const passphrase = await registrar.passphrase(root);
-      return tokens.map(({ serialNumber, index, token }) => {
-        // By index, since a device's name can be any text.
-        const path = join(root, "fleets", name, String(index));
-        return { name: serialNumber, index, fleet, token, folder: path, passphrase };
-      });
+    addFleet,
+    async addDevice(name, fleetName = DEFAULT_FLEET) {
+      const [device] = await addFleet(fleetName, [name]);
+      if (device === undefined) throw revokedName(name);
+      const { certificate, isChanged } = await joinLocally(device);
+      const { token: _, ...joined } = device;
+      return { ...joined, scope: certificate.scope, isNew: isChanged };
     },
     async generateShards(fleet, { joint } = {}) {
       await transact(shardCommands, ["generate", `--fleet=${fleet}`, ...(joint === false ? ["--no-joint"] : [])]);
@@ -262,13 +316,38 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
       const { code } = await transact(shardCommands, ["generate", "--joint", `--fleet=${fleet}`, `--owner=${owner}`]);
       return code as string;
     },
-    async revoke(index, reason = "unspecified") {
-      const { transactions } = await withSession(registrar, (session) => revoke(session, { devices: [index], reason }));
+    async revoke(device, reason = "unspecified") {
+      const { transactions } = await withSession(registrar, (session) =>
+        revoke(session, { devices: [device], reason }),
+      );
       await untilKnown();
       return transactions.at(-1)?.hash;
     },
     awaitCommitteeAfter: (epoch) => withLedger(mesh, (ledger) => awaitCommitteeAfter(ledger, root, epoch)),
+    rotate: () =>
+      withLedger(mesh, async (ledger) => {
+        const before = await ledger.contracts.groupKeys.office();
+        await withSession(registrar, (session) => endEpoch(session, root, before.epoch));
+        await awaitCommitteeAfter(ledger, root, before.epoch);
+        const { epoch, committee } = await ledger.contracts.groupKeys.office();
+        const [joined, left] = [without(committee, before.committee), without(before.committee, committee)];
+        return { epoch: Number(epoch), joined, left };
+      }),
+    status: () => withSession(registrar, localStatus),
   };
+}
+
+/** An empty seat has the address zero. */
+function without(members: readonly string[], others: readonly string[]): string[] {
+  return [...members].filter((one) => one !== ZeroAddress && !others.includes(one));
+}
+
+function revokedName(name: string): SwarmkeepError {
+  return new SwarmkeepError(`the device ${quotedText(name)} is revoked`, {
+    kind: "refused",
+    code: "revoked",
+    advice: "A revocation is permanent. Add a device with another name.",
+  });
 }
 
 function addressesOf(anchor: string, explorer: ExplorerAddress): LocalMeshAddresses {

@@ -1,17 +1,13 @@
-/**
- * Gives grants in the local mesh. One person operates all validators, so a grant is approved in each validator's name.
- */
+/** Gives grants in the local mesh. */
 import { randomBytes } from "node:crypto";
-import { join } from "node:path";
 
 import { getAddress } from "ethers";
 
 import { toHex0x } from "../base/encoding/hex.js";
-import { makeFolder } from "../base/runtime/atomic-file.js";
 import { LASTING_EXPIRY } from "../base/statements/grant-term.js";
 import { withSender } from "../committee/client/ledger.js";
 import { GRANT, type GrantProposal } from "../operator/proposals/kinds/grant.js";
-import { approve } from "../committee/node/signing/approvals.js";
+import { approveIn } from "./local-approvals.js";
 import { type LocalMesh, patiently } from "./local-mesh.js";
 import { validatorFolder, validatorName } from "./validator-folders.js";
 
@@ -29,12 +25,10 @@ export async function giveLocalGrant(
     expiry: BigInt(LASTING_EXPIRY),
     salt: toHex0x(randomBytes(32)),
   };
-  for (const i of workspace.validatorPorts.keys()) {
-    if (!running.validators.some(({ name }) => name === validatorName(i + 1))) continue;
-    const approvals = join(validatorFolder(workspace, i + 1), "approvals");
-    await makeFolder(approvals);
-    await approve(approvals, GRANT.digest(grant), GRANT.proposed(grant).request);
-  }
+  const folders = workspace.validatorPorts.flatMap((_, i) =>
+    running.validators.some(({ name }) => name === validatorName(i + 1)) ? validatorFolder(workspace, i + 1) : [],
+  );
+  await approveIn(folders, GRANT.proposed(grant));
   // The committee may change during the request.
   await patiently(async () => {
     const validators = await local.validators();

@@ -47,7 +47,7 @@ export async function awaitReady(folder: string): Promise<ExplorerAddress> {
     kind: "environment",
     code: "mesh-not-running",
     advice:
-      "Start it in another terminal and leave it running: `npx hardhat run scripts/deploy.ts --network localhost`, or `swarmkeep up` with this folder as --data.",
+      "Start it in another terminal and leave it running: `npx hardhat swarm`, or `swarmkeep up` with this folder as --data.",
     details: { folder },
   });
 }

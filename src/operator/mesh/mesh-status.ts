@@ -251,7 +251,7 @@ export function failureOfMesh(
   return firstFailure({ ...endings, head: newestHead, servedEnd, isSigning: signing.canSign, now });
 }
 
-function describeSigning({ signing: { canSign, ready, needed }, mayFail, ledgerNodes }: MeshStatus): string {
+export function describeSigning({ signing: { canSign, ready, needed }, mayFail, ledgerNodes }: MeshStatus): string {
   if (mayFail === undefined) return "no committee is in office";
   const count = `${ready} ${ready === 1 ? "validator is" : "validators are"} ready to sign`;
   if (ledgerNodes?.isHalted === true) return `${count}, and the ledger has halted`;
