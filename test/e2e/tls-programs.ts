@@ -14,7 +14,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
+import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -34,6 +34,12 @@ const POSTGRESQL = "/usr/lib/postgresql";
 export function postgresProgram(name: string): string {
   const [version] = existsSync(POSTGRESQL) ? readdirSync(POSTGRESQL).toReversed() : [];
   return version === undefined ? name : join(POSTGRESQL, version, "bin", name);
+}
+
+/** Returns whether a process has a handler for a signal, by the mask SigCgt of proc_pid_status(5). */
+function handles(pid: number, signal: number): boolean {
+  const [, mask] = /^SigCgt:\s*(\w+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
+  return (BigInt(`0x${mask}`) & (1n << BigInt(signal - 1))) !== 0n;
 }
 
 export interface Running {
@@ -112,7 +118,13 @@ export class Programs {
     const config = join(this.#folder(), "haproxy.cfg");
     const example = readFileSync(new URL("../../examples/haproxy.cfg", import.meta.url), "utf8");
     writeFileSync(config, edit(example).replace(":8443 ", `:${port} `).replace("\nglobal", "$&\n  nbthread 1"));
-    await this.#start("haproxy", ["-W", "-db", "-f", config], files).until(/Loading success/);
+    const master = this.#start("haproxy", ["-W", "-db", "-f", config], files);
+    await master.until(/Loading success/);
+    // The master prints that line while it still ignores the signal for a reload.
+    await eventually(
+      "haproxy handles SIGUSR2",
+      async () => handles(master.pid, constants.signals.SIGUSR2) || undefined,
+    );
     return port;
   }
 
