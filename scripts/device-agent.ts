@@ -1,24 +1,21 @@
-// The life of one device, checked against the contracts. Run it while deploy.ts is running:
+// The life of one device, checked against the contracts. Run it while `npx hardhat swarm` is running:
 //   npx hardhat run scripts/device-agent.ts --network localhost
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
 
 import { network } from "hardhat";
-import { addressesOf, blsPublicKey, contractsAt } from "swarmkeep/contracts";
+import { blsPublicKey } from "swarmkeep/contracts";
 import { openDevice } from "swarmkeep/device";
-import { exitWithError, openLocalMesh } from "swarmkeep/local";
+import { exitWithError } from "swarmkeep/local";
 import { certificateToSign, encodeCertificate, nobleBls } from "swarmkeep/verify";
 
-const { ethers, networkConfig } = await network.create();
-if (networkConfig.type !== "http") {
-  console.error("The contracts are on the node that deploy.ts uses: add --network localhost.");
-  process.exit(2);
-}
+const { swarmkeep } = await network.create();
+
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
 async function main(): Promise<void> {
-  const mesh = await openLocalMesh(".swarmkeep.hardhat");
-  const addresses = await addressesOf(mesh.anchor, ethers.provider);
-  const { groupKeys, shards, revocations } = contractsAt(addresses, ethers.provider); // typed by TypeChain
+  const mesh = await swarmkeep.openLocalMesh();
+  const { groupKeys, shards, revocations } = await swarmkeep.getContracts(); // typed by TypeChain
   const show = (step: string, path: string): void => console.log(`${step}\n   ${mesh.link(path)}`);
 
   // The owner registers the device on the chain. The device needs no account: it asks the validators for a certificate.
@@ -26,14 +23,13 @@ async function main(): Promise<void> {
   const { agent } = await openDevice(folder, passphrase);
   try {
     const { algorithm, payload, signature, scope, serial } = await agent.enrol();
-    const serialText = Buffer.from(serial).toString("hex");
-    show(`1. Device ${index} is enrolled, with the certificate ${serialText} for ${scope}.`, `/devices/${index}`);
+    show(`1. Device ${index} is enrolled, with the certificate ${hex(serial)} for ${scope}.`, `/devices/${index}`);
 
     // The validators' partial signatures combine into one ordinary BLS signature.
     const committeeKey = blsPublicKey(await groupKeys.blsKey());
     assert(agent.trust !== undefined);
     assert(nobleBls.verify(committeeKey, certificateToSign(algorithm, agent.trust.externalAad, payload), signature));
-    const keyText = ethers.hexlify(committeeKey).slice(0, 10);
+    const keyText = `0x${hex(committeeKey).slice(0, 8)}`;
     const encoded = Buffer.from(encodeCertificate(algorithm, payload, signature)).toString("base64url");
     show(
       `2. The committee's BLS signature matches the key in GroupKeys, ${keyText}...`,
@@ -49,7 +45,7 @@ async function main(): Promise<void> {
     // Each shard is a member's partial signature. No server learns `key`, and this copy is erased afterwards.
     await deviceShards.withSeed(async (key, { terms: { subject, version, root, threshold, shards: members } }) => {
       const { terms } = await shards.mapOf(fleet, subject, version);
-      assert.equal(ethers.hexlify(root), terms.root);
+      assert.equal(`0x${hex(root)}`, terms.root);
       show(
         `3. The device derived its ${key.length}-byte key from its own secret and ${threshold} of ${members} joint shards, as ShardMap schedules.`,
         `/shards/${fleet}/${subject}/${version}`,

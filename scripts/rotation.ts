@@ -1,27 +1,22 @@
-// The committee changes, and its key stays. Run it while deploy.ts is running:
+// The committee changes, and its key stays. Run it while `npx hardhat swarm` is running:
 //   npx hardhat run scripts/rotation.ts --network localhost
 import assert from "node:assert/strict";
 
 import { network } from "hardhat";
-import { addressesOf, blsPublicKey, contractsAt } from "swarmkeep/contracts";
+import { blsPublicKey } from "swarmkeep/contracts";
 import { openDevice } from "swarmkeep/device";
-import { exitWithError, openLocalMesh } from "swarmkeep/local";
+import { exitWithError } from "swarmkeep/local";
 import { certificateToSign, encodeCertificate, nobleBls } from "swarmkeep/verify";
 
-const { ethers, networkConfig } = await network.create();
-if (networkConfig.type !== "http") {
-  console.error("The contracts are on the node that deploy.ts uses: add --network localhost.");
-  process.exit(2);
-}
+const { swarmkeep } = await network.create();
 
-const short = (values: string[]): string => values.map((hex) => hex.slice(0, 8).toLowerCase()).join(", ") || "nobody";
-// An empty seat has the address zero.
-const without = (all: string[], others: string[]): string[] =>
-  all.filter((one) => one !== ethers.ZeroAddress && !others.includes(one));
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+const short = (values: readonly string[]): string =>
+  values.map((one) => one.slice(0, 8).toLowerCase()).join(", ") || "nobody";
 
 async function main(): Promise<void> {
-  const mesh = await openLocalMesh(".swarmkeep.hardhat");
-  const { registry, groupKeys } = contractsAt(await addressesOf(mesh.anchor, ethers.provider), ethers.provider);
+  const mesh = await swarmkeep.openLocalMesh();
+  const { registry, groupKeys } = await swarmkeep.getContracts();
   const show = (step: string, path: string): void => console.log(`${step}\n   ${mesh.link(path)}`);
 
   const validators = await registry.candidates();
@@ -30,33 +25,31 @@ async function main(): Promise<void> {
   const { index, folder, passphrase } = await mesh.registerDevice();
   const { agent } = await openDevice(folder, passphrase);
   const { algorithm, payload, signature, serial } = await agent.enrol().finally(() => agent.close());
-  show(`2. Device ${index} has the certificate ${Buffer.from(serial).toString("hex")}.`, `/devices/${index}`);
+  show(`2. Device ${index} has the certificate ${hex(serial)}.`, `/devices/${index}`);
 
   const first = await groupKeys.office();
   show(`3. In epoch ${first.epoch}, GroupKeys has the committee ${short(first.committee)}.`, `/epochs/${first.epoch}`);
 
-  // The validators rotate by themselves. The draw is random, so it can leave out the same validator again.
-  console.log("Waiting for the next committee, which is drawn at the end of this epoch ...");
-  let next = first;
-  for (;;) {
-    await mesh.awaitCommitteeAfter(next.epoch);
-    next = await groupKeys.office();
-    if (without(next.committee, first.committee).length > 0 || validators.length === next.committee.length) break;
+  // The draw is random, so it can leave out the same validator again.
+  console.log("Ending the epoch, and waiting for the next committee ...");
+  let next = await mesh.rotate();
+  for (let draws = 1; next.joined.length === 0 && validators.length > first.committee.length; draws++) {
     // Ten such draws are no accident: the spare has stopped, or is jailed.
-    assert(next.epoch - first.epoch < 10n, `No other validator is drawn; see ${mesh.link("/validators")}`);
-    console.log(`Epoch ${next.epoch} has the same members, with new shares. Waiting for the next draw ...`);
+    assert(draws < 10, `No other validator is drawn; see ${mesh.link("/validators")}`);
+    console.log(`Epoch ${next.epoch} has the same members, with new shares. Drawing again ...`);
+    next = await mesh.rotate();
   }
-  const [joined, left] = [without(next.committee, first.committee), without(first.committee, next.committee)];
-  show(`4. In epoch ${next.epoch}, ${short(joined)} joined and ${short(left)} left.`, `/epochs/${next.epoch}`);
+  const { epoch, joined, left } = next;
+  show(`4. In epoch ${epoch}, ${short(joined)} joined and ${short(left)} left.`, `/epochs/${epoch}`);
 
   // The members hold new shares of the same key, so devices and verifiers have nothing to update.
-  const key = blsPublicKey(next.blsKey);
+  const key = blsPublicKey(await groupKeys.blsKey());
   assert.deepEqual(key, blsPublicKey(first.blsKey));
   assert(agent.trust !== undefined);
   assert(nobleBls.verify(key, certificateToSign(algorithm, agent.trust.externalAad, payload), signature));
   const encoded = Buffer.from(encodeCertificate(algorithm, payload, signature)).toString("base64url");
   show(
-    `5. The earlier certificate verifies under the unchanged key, ${short([ethers.hexlify(key)])}...`,
+    `5. The earlier certificate verifies under the unchanged key, ${short([`0x${hex(key)}`])}...`,
     `/certificates#verify=${encoded}`,
   );
 }

@@ -1,7 +1,5 @@
-/** Scenario: the Hardhat commands of the README and of docs/begin/hardhat.md, each typed in a terminal of its own. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+/** Scenario: the example scripts of docs/begin/hardhat.md on a separate node, each typed in a terminal of its own. */
+import { readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 
 import { expect } from "chai";
@@ -15,26 +13,20 @@ import { examplesOf, runExample } from "../docs/api-examples.js";
 import { codeOf } from "../errors.js";
 import { skipWithoutBrowser, startBrowser } from "../explorer/browser.js";
 import { expectLinks, expectMenu, linksIn, visit } from "./hardhat-pages.js";
-import { OWN_CONTEXTS, forgetPid, succeed, watchPid } from "./processes.js";
+import { type Terminal, Terminals, commandWith, outputOf, partsOf, withoutNpx } from "./hardhat-terminals.js";
+import { succeed } from "./processes.js";
 import { eventually } from "./waiting.js";
 import { IS_LONG_RUN } from "../long-run.js";
 
-const commandsOf = (page: string): string[] =>
-  readFileSync(page, "utf8").match(/^npx hardhat (node|run)\b[^#\n]*/gm) ?? [];
-const commandWith = (word: string, page = "README.md"): string =>
-  commandsOf(page).find((line) => line.includes(word)) ?? expect.fail(`${page} has no command with ${word}`);
-const NODE = commandWith("node");
-const DEPLOY = commandWith("deploy.ts");
-const AGENT = commandWith("device-agent.ts");
-const ROTATION = commandWith("rotation.ts");
-const WITH_IGNITION = commandWith("ignition", "docs/begin/hardhat.md");
-const SWARM = commandWith("swarm.ts", "docs/begin/hardhat.md");
-/** After Ctrl-C, npx exits with 130 whatever the script's code is. */
-const withoutNpx = (line: string): string => line.replace("npx ", `${resolve("node_modules/.bin")}/`);
+const PAGE = "docs/begin/hardhat.md";
+const NODE = commandWith("node", PAGE);
+const DEPLOY = commandWith("deploy.ts", PAGE);
+const AGENT = commandWith("device-agent.ts", PAGE);
+const ROTATION = commandWith("rotation.ts", PAGE);
+const WITH_IGNITION = commandWith("deploy-with-ignition.ts", PAGE);
+const SWARM = commandWith("swarm.ts", PAGE);
 const RPC = "http://127.0.0.1:8545";
 const CHANGE = /3\. In epoch (\d+)[^]*4\. In epoch (\d+), (0x\w+) joined and (0x\w+) left/;
-
-const partsOf = (output: string, pattern: RegExp): string[] => pattern.exec(output)?.slice(1) ?? expect.fail(output);
 
 /** Prints the duration, whose goal is two minutes. An assertion would depend on the load of the machine. */
 async function timed<T>(work: () => Promise<T>): Promise<T> {
@@ -46,53 +38,16 @@ async function timed<T>(work: () => Promise<T>): Promise<T> {
 
 describe("the Hardhat workflow", function () {
   this.timeout(1_200_000);
-  const terminals: { interrupt(): Promise<unknown> }[] = [];
-  /** Within the project, so that Hardhat finds its configuration, but apart from a mesh of the developer. */
-  let cwd: string;
+  let terminals: Terminals;
   let folder: string;
   let journal: string | undefined;
 
-  function type(line: string) {
-    const inherited = Object.entries(process.env).filter(([name]) => !/^(npm_|HARDHAT_|SWARMKEEP_)/.test(name));
-    const env = { ...Object.fromEntries(inherited), ...OWN_CONTEXTS };
-    const child = spawn("/bin/sh", ["-c", `exec ${line} 2>&1`], { cwd, env, detached: true });
-    const group = -(child.pid as number);
-    watchPid(group);
-    let [output, hasEnded] = ["", false];
-    child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
-    const ended = once(child, "close").then(([code]) => {
-      hasEnded = true;
-      forgetPid(group);
-      return { code: code as number | null, output };
-    });
-    const terminal = {
-      ended,
-      async prints(text: string | RegExp) {
-        const isPrinted = (): boolean => (typeof text === "string" ? output.includes(text) : text.test(output));
-        await eventually(`${line} prints ${text}`, async () => hasEnded || isPrinted() || undefined, 500);
-        expect(isPrinted(), `${text} in ${output}`).to.equal(true);
-        return output;
-      },
-      interrupt(signal = "SIGINT") {
-        if (!hasEnded) process.kill(group, signal);
-        return ended;
-      },
-    };
-    terminals.push(terminal);
-    return terminal;
-  }
+  const type = (line: string): Terminal => terminals.type(line);
 
   async function startNode() {
     const node = type(NODE);
     await node.prints(`JSON-RPC server at ${RPC}`);
     return node;
-  }
-
-  async function outputOf(terminal: ReturnType<typeof type>): Promise<string> {
-    const { code, output } = await terminal.ended;
-    expect(code, output).to.equal(0);
-    expect(output).not.to.match(/compil/i);
-    return output;
   }
 
   async function lifeOfDevice(): Promise<string> {
@@ -101,26 +56,20 @@ describe("the Hardhat workflow", function () {
     return output;
   }
 
-  async function interruptAll(): Promise<void> {
-    for (const terminal of terminals.splice(0).reverse()) await terminal.interrupt();
-  }
-
   before(() => {
-    mkdirSync("cache", { recursive: true });
-    cwd = mkdtempSync(resolve("cache", "workflow-"));
-    folder = join(cwd, ".swarmkeep.hardhat");
-    symlinkSync(resolve("scripts"), join(cwd, "scripts"));
+    terminals = new Terminals();
+    ({ folder } = terminals);
   });
   after(async () => {
-    await interruptAll();
-    for (const made of [cwd, journal]) if (made !== undefined) rmSync(made, { recursive: true, force: true });
+    await terminals.remove();
+    if (journal !== undefined) rmSync(journal, { recursive: true, force: true });
   });
 
   it("names the missing step if a script comes too early, or the network is left out", async () => {
     for (const [line, code, ...texts] of [
-      [AGENT, 3, "(mesh-not-running)", DEPLOY.trim()],
-      [ROTATION, 3, "(mesh-not-running)", DEPLOY.trim()],
-      [SWARM, 3, "(mesh-not-running)", DEPLOY.trim()],
+      [AGENT, 3, "(mesh-not-running)", "`npx hardhat swarm`"],
+      [ROTATION, 3, "(mesh-not-running)", "`npx hardhat swarm`"],
+      [SWARM, 3, "(mesh-not-running)", "`npx hardhat swarm`"],
       [DEPLOY.replace("--network localhost", ""), 2, "add --network localhost"],
     ] as const) {
       const ended = await type(line).ended;
@@ -142,47 +91,39 @@ describe("the Hardhat workflow", function () {
       await earlier.folder.close();
       expect(await type(DEPLOY).prints("keys for 4;")).to.match(/created with --rotate never.*restart the node/);
     } finally {
-      await interruptAll();
+      await terminals.interruptAll();
       rmSync(folder, { recursive: true, force: true });
     }
   });
 
   describe("with a running mesh", () => {
-    let node: ReturnType<typeof type>;
-    let deploy: ReturnType<typeof type>;
+    let node: Terminal;
+    let deploy: Terminal;
     let provider: JsonRpcProvider | undefined;
     let contracts: MeshContracts;
     /** Outputs of the scripts. The tests run while that of the rotation waits. */
     let [deployed, life] = ["", ""];
     let rotating: Promise<string>;
-    let swarm: ReturnType<typeof type>;
+    let swarm: Terminal;
 
     const untilRotation = () =>
       eventually("a rotation begins", async () => (await contracts.rotation.isFrozen()) || undefined, 300);
 
-    /** Raises the stake of the validator without a seat. Otherwise one draw in five would cost another epoch. */
-    async function favourSpare(output: string): Promise<void> {
-      const [all = "", members = ""] = partsOf(output, /validators: (.*)\.[^]*has the committee (.*)\./);
-      const number = 1 + all.split(", ").findIndex((one) => !members.includes(one));
-      const data = join(folder, "validators", String(number));
-      const files = ["--data", data, "--mesh", join(folder, "operator", "mesh.json")];
-      const passphrase = readFileSync(join(folder, "passphrase"), "utf8").trim();
-      await succeed(["validator", "stake", "--amount", "30ETH", ...files], { SWARMKEEP_PASSPHRASE: passphrase });
-    }
+    /** Runs a command of the registrar. */
+    const asRegistrar = (...words: string[]): Promise<unknown> =>
+      succeed([...words, "--data", join(folder, "registrar"), "--passphrase-file", join(folder, "passphrase")]);
 
     before(async () => {
       node = await startNode();
       deploy = type(DEPLOY);
       await deploy.prints("root CA");
       // Both scripts wait for the mesh that is still starting, and then use the registrar's folder at the same time.
-      const rotation = type(ROTATION);
-      rotating = outputOf(rotation);
+      rotating = outputOf(type(ROTATION));
       rotating.catch(() => undefined);
       life = await lifeOfDevice();
       deployed = await deploy.prints("mesh status");
       provider = new JsonRpcProvider(RPC, undefined, { staticNetwork: true, cacheTimeout: -1 });
       contracts = contractsAt(await addressesOf((await local.openLocalMesh(folder)).anchor, provider), provider);
-      await favourSpare(await rotation.prints("Waiting"));
       // The swarm runs beside the following tests. It continues a run that was killed halfway.
       const killed = type(SWARM);
       await killed.prints(/harbour +18 devices/);
@@ -201,9 +142,9 @@ describe("the Hardhat workflow", function () {
 
     it("prints the commands that come next", async () => {
       expect(deployed)
-        .to.contain(AGENT.trim())
-        .and.contain(ROTATION.trim())
-        .and.contain(SWARM.trim())
+        .to.contain(AGENT)
+        .and.contain(ROTATION)
+        .and.contain(SWARM)
         .and.not.match(/compil/i);
       await outputOf(type(/^.* mesh status .*$/m.exec(deployed)?.[0] ?? "false"));
     });
@@ -274,9 +215,18 @@ describe("the Hardhat workflow", function () {
       const headers = { authorization: hash.replace("#key=", "Bearer ") };
       const shown = await (await fetch(`${origin}/api/inventory/devices/${index}`, { headers })).text();
       expect(shown).to.contain("harbour-lamp-03");
+    });
 
+    it("continues the swarm beside a held device", async () => {
+      await asRegistrar("revoke", "--hold", "--device", "harbour-meter-01");
       const again = type(withoutNpx(SWARM));
-      expect(await again.prints("2. 50 devices")).to.contain("such as harbour-lamp-04");
+      const printed = await again.prints(/harbour-meter-01 is revoked or on hold[^]*3\. .* is stolen/);
+      expect(printed).to.contain("such as harbour-lamp-04");
+      expect(printed.match(/harbour-meter-01/g)).to.have.length(1);
+      if (IS_LONG_RUN) {
+        await asRegistrar("revoke", "--release", "--device", "harbour-meter-01");
+        await again.prints("harbour-meter-01 is released");
+      }
       expect((await again.interrupt()).code).to.equal(0);
     });
 

@@ -32,7 +32,7 @@ async function startNode({ network }: HardhatRuntimeEnvironment, port: number): 
   return server;
 }
 
-function report(rpc: string, { anchor, link }: StartedMesh): void {
+function report(rpc: string, { anchor, link, statusCommand }: StartedMesh): void {
   console.log(`
 explorer  ${link("/")}
 network   ${NETWORK}, at ${rpc}
@@ -45,6 +45,7 @@ The swarm runs until Ctrl-C, and its chain ends with it. In another terminal:
   npx hardhat swarm revoke lamp-1
   npx hardhat swarm rotate
   npx hardhat swarm status
+  ${statusCommand}
 `);
 }
 
