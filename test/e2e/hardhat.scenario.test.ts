@@ -7,6 +7,7 @@ import { JsonRpcProvider } from "ethers";
 
 import { type MeshContracts, addressesOf, contractsAt } from "../../src/api/contracts.js";
 import * as local from "../../src/api/local.js";
+import { lockHolder } from "../../src/base/runtime/lock.js";
 import { openWorkspace } from "../../src/local/workspace.js";
 import { OWN_MESH } from "../../src/terminal/contexts.js";
 import { examplesOf, runExample } from "../docs/api-examples.js";
@@ -228,6 +229,12 @@ describe("the Hardhat workflow", function () {
         await again.prints("harbour-meter-01 is released");
       }
       expect((await again.interrupt()).code).to.equal(0);
+    });
+
+    it("runs the example of runSampleSwarm", async () => {
+      const example = examplesOf(resolve("src/api/local.ts")).get("runSampleSwarm") ?? "missing";
+      await runExample(example, { ...local, folder });
+      expect(await lockHolder(join(folder, "sample-swarm"))).to.equal(undefined);
     });
 
     if (IS_LONG_RUN) {

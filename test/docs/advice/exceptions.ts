@@ -19,8 +19,6 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "docs/operate/one-machine.md": "--deployment-id",
   "scripts/deploy-with-ignition.ts": "--network",
   "scripts/deploy.ts": "--network",
-  "scripts/device-agent.ts": "--network",
-  "scripts/rotation.ts": "--network",
   "src/base/runtime/installation.ts": "--global --prefix --allow-scripts --ignore-scripts",
 
   // Options and a variable of swarmkeep-lite, and options of mosquitto_pub.
