@@ -92,20 +92,14 @@ export class Chain {
     );
   }
 
-  /** Fetches blocks by number, omitting blocks that do not exist. */
-  async blocksAt(numbers: readonly number[]): Promise<readonly ChainBlock[]> {
-    const lists = numbers.map((number) => [hexNumber(number), true]);
-    const answers = await sendAll(this.endpoint, "eth_getBlockByNumber", lists);
-    return answers.filter((answer) => answer !== null).map((answer) => blockOf(answer, this.endpoint.label));
-  }
-
   /**
    * Fetches a block; undefined if the node does not know it.
    * @param id its hash, or its decimal number
    */
   async block(id: string): Promise<ChainBlock | undefined> {
-    if (!id.startsWith("0x")) return (await this.blocksAt([Number(id)]))[0];
-    const answer = await this.endpoint.send("eth_getBlockByHash", [id, true]);
+    const answer = await (id.startsWith("0x")
+      ? this.endpoint.send("eth_getBlockByHash", [id, true])
+      : this.endpoint.send("eth_getBlockByNumber", [hexNumber(Number(id)), true]));
     return answer === null ? undefined : blockOf(answer, this.endpoint.label);
   }
 
@@ -113,6 +107,13 @@ export class Chain {
   async transaction(id: string): Promise<SentTransaction | undefined> {
     const answer = await this.endpoint.send("eth_getTransactionByHash", [id]);
     return answer === null ? undefined : transactionOf(answer, 0, this.endpoint.label);
+  }
+
+  /** Returns transactions in order; undefined for each that the node lacks. */
+  async transactions(hashes: readonly string[]): Promise<readonly (SentTransaction | undefined)[]> {
+    const lists = hashes.map((hash) => [hash]);
+    const answers = await sendAll(this.endpoint, "eth_getTransactionByHash", lists);
+    return answers.map((answer) => (answer === null ? undefined : transactionOf(answer, 0, this.endpoint.label)));
   }
 
   /** Fetches a transaction's receipt, logs and block time; undefined if it is not mined. */

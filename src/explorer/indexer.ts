@@ -12,6 +12,7 @@ import type { Chain, ChainBlock, ChainTransaction, Receipt } from "./chain.js";
 import type { Database } from "./database.js";
 import type { Decoder, Mention } from "./decoding.js";
 import { keepCopy } from "./kept-index.js";
+import { OTHER_LIMITS, otherRows, storeOthers, trimOthers } from "./other-transactions.js";
 import { DEPLOYMENT, purposeOf } from "./purposes.js";
 import { isRoutineEvent, isRoutineTransaction } from "./routine.js";
 import { forgetAbove, rowNumber, EVENTS_FROM, eventsFrom, writeMeta } from "./schema.js";
@@ -70,6 +71,8 @@ export class Indexer {
   #requested: Requested | undefined;
   /** The tip at which old rows were last removed. */
   #trimmedAt = 0;
+  /** Entries of transactions outside the mesh that were added since these were last trimmed; unknown after a start. */
+  #addedOthers = Infinity;
 
   constructor(options: IndexerOptions) {
     this.#options = options;
@@ -84,7 +87,7 @@ export class Indexer {
   async startAt({ block, logs, timeOf }: IndexStart): Promise<void> {
     const { database, views } = this.#options;
     await loadWasmKeccak();
-    const rows: CoreRows = { blocks: [], transactions: [], events: [], mentions: [], senders: new Map() };
+    const rows = noRows();
     const events = logs.flatMap((log) => {
       return this.#addEvent(rows, { number: log.blockNumber, time: timeOf(log.blockNumber) }, log);
     });
@@ -135,6 +138,10 @@ export class Indexer {
 
   #trim(tip: number): void {
     const { database, views, retained = USUAL_RETAINED } = this.#options;
+    if (this.#addedOthers >= OTHER_LIMITS.all / TRIMS) {
+      this.#addedOthers = 0;
+      trimOthers(database);
+    }
     if (Math.abs(tip - this.#trimmedAt) < retained / TRIMS) return;
     this.#trimmedAt = tip;
     trimIndex(database, tip, retained);
@@ -218,16 +225,18 @@ export class Indexer {
   #write(blocks: readonly ChainBlock[], { logs, receipts }: Fetched): IndexedEvent[] {
     const { database, views } = this.#options;
     const byBlock = Map.groupBy(logs, ({ blockHash }) => blockHash);
-    const rows: CoreRows = { blocks: [], transactions: [], events: [], mentions: [], senders: new Map() };
+    const rows = noRows();
     const events = blocks.flatMap((block) => this.#addBlock(rows, block, byBlock.get(block.hash) ?? [], receipts));
     database.transaction(() => {
       database.insert("INTO blocks", rows.blocks);
       database.insert("INTO transactions", rows.transactions);
       database.insert("INTO events", rows.events);
       database.insert("OR IGNORE INTO mentions", rows.mentions);
+      if (blocks[0] !== undefined) storeOthers(database, blocks[0].number, rows.others);
       for (const event of events) for (const view of views) view.apply?.(database, event);
       for (const view of views) view.noteSenders?.(database, rows.senders);
     });
+    this.#addedOthers += rows.others.length;
     return events;
   }
 
@@ -243,10 +252,12 @@ export class Indexer {
     let ours = 0;
     for (const transaction of block.transactions) {
       const receipt = receipts.get(transaction.hash);
-      if (receipt === undefined) continue;
-      const created = decoder.contractAt(receipt.created);
+      const created = decoder.contractAt(receipt?.created);
       const isOurs = created ?? decoder.contractAt(transaction.to) ?? emitted.get(transaction.hash);
-      if (isOurs === undefined) continue;
+      if (receipt === undefined || isOurs === undefined) {
+        rows.others.push(...otherRows(block, transaction, receipt?.created));
+        continue;
+      }
       ours++;
       this.#addTransaction(rows, block, transaction, receipt, emitted.get(transaction.hash) ?? []);
     }
@@ -312,10 +323,14 @@ export class Indexer {
 }
 
 /** Rows for the core tables, in column order. */
-type CoreRows = Readonly<Record<"blocks" | "transactions" | "events" | "mentions", Value[][]>> & {
+type CoreRows = Readonly<Record<"blocks" | "transactions" | "events" | "mentions" | "others", Value[][]>> & {
   /** Row id of each sender's newest transaction. */
   readonly senders: Map<string, number>;
 };
+
+function noRows(): CoreRows {
+  return { blocks: [], transactions: [], events: [], mentions: [], others: [], senders: new Map() };
+}
 
 function addMentions(
   { mentions: rows }: CoreRows,

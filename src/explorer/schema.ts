@@ -69,16 +69,26 @@ CREATE TABLE IF NOT EXISTS mentions (
   PRIMARY KEY (kind, key, id, source)
 ) WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS mentionsByBlock ON mentions (block);
+
+CREATE TABLE IF NOT EXISTS others (
+  address TEXT NOT NULL, id INTEGER NOT NULL, hash TEXT NOT NULL, block INTEGER NOT NULL, time INTEGER NOT NULL,
+  isCut INTEGER NOT NULL, PRIMARY KEY (address, id)
+) WITHOUT ROWID;
+CREATE INDEX IF NOT EXISTS othersByBlock ON others (block);
 `;
 
 /** Removes all rows of blocks above `block`. */
 export function forgetAbove(database: Database, block: number): void {
   database.run("DELETE FROM blocks WHERE number > ?", block);
-  database.run("DELETE FROM mentions WHERE block > ?", block);
+  for (const table of ["mentions", "others"]) database.run(`DELETE FROM ${table} WHERE block > ?`, block);
+  database.run("DELETE FROM meta WHERE name = ? AND CAST(value AS INTEGER) > ?", OTHERS_FROM, block);
   const first = rowNumber(block + 1, 0, "transaction");
   for (const table of ["transactions", "events"]) database.run(`DELETE FROM ${table} WHERE id >= ?`, first);
   if (block < 0) database.run("DELETE FROM meta WHERE name = ? OR name LIKE 'removedBelow %'", EVENTS_FROM);
 }
+
+/** Metadata key for the block from which the table `others` has the transactions outside the mesh. */
+export const OTHERS_FROM = "othersFrom";
 
 /** Metadata key for the first block after the snapshot from which the index started. */
 export const EVENTS_FROM = "eventsFrom";

@@ -77,6 +77,7 @@ for (const kind of ["hardhat", "anvil"] as const) {
         firstBlock: 1,
         port: 0,
         pollMs: 50,
+        retained: 40,
       });
       await untilIndexed(explorer, mesh.on.ethers.provider);
       browser = await startBrowser();
@@ -156,11 +157,17 @@ for (const kind of ["hardhat", "anvil"] as const) {
       expect(await paths(UNKNOWN)).to.deep.equal([]);
     });
 
-    it("search at most 100 blocks for the transactions of an address", async () => {
+    it("keep a contract's transactions beyond the retained blocks, and list an address's in pages", async () => {
       const before = await rpc("evm_snapshot");
       const receipts: TransactionReceipt[] = [];
       for (let i = 0; i < 100; i++) receipts.push(await mined({ to: FRIEND }));
       await untilIndexed(explorer, mesh.on.ethers.provider);
+      expect(await textAt(`/address/${contract}`)).to.match(
+        /from block 1 on .* 0x08c379a0 .* 0xc0ffee00 .* Deployment/,
+      );
+      expect(await textAt(`/address/${FRIEND}`)).not.to.contain("Transfer of 1.5 ETH");
+      await watched.page.getByRole("link", { name: "Older transactions" }).click();
+      await watched.page.getByText("Transfer of 1.5 ETH").waitFor();
       const { fromBlock, transactions } = await getFrom<RecentTransactions>(explorer, `/addresses/${FRIEND}/recent`);
       expect(fromBlock).to.equal(receipts[0]?.blockNumber);
       expect(transactions.map(({ hash }) => hash)).to.deep.equal(receipts.map(({ hash }) => hash).toReversed());

@@ -1,10 +1,11 @@
 import type { JSX } from "preact";
 
-import { type Loaded as Data, useData, useTable } from "../../web/data.js";
-import { capital, count, ether } from "../../web/format.js";
+import { type Loaded as Data, useData, useTable, withQuery } from "../../web/data.js";
+import { capital, count, ether, plural } from "../../web/format.js";
 import { HISTORY_COLUMNS, historyKey } from "../../web/history.js";
 import { UNINDEXED_COLUMNS } from "../../web/lines.js";
-import { Card, Facts, Failed, Loaded, Name, Title } from "../../web/parts.js";
+import { usePageLocation } from "../../web/navigation.js";
+import { Card, Empty, Facts, Failed, Loaded, Name, Title } from "../../web/parts.js";
 import { ProjectSource } from "../../web/project.js";
 import type { PageProps } from "../../web/registry.js";
 import { LongTable, Table } from "../../web/table.js";
@@ -29,7 +30,6 @@ export function Page({ parameters }: PageProps): JSX.Element {
 function One({ address, state }: { address: string; state: Data<AddressState> }): JSX.Element {
   const detail = useData<AddressDetail>(`/addresses/${address}`);
   const history = useTable<HistoryLine>(`/addresses/${address}/history`);
-  const recent = useData<RecentTransactions>(`/addresses/${address}/recent`);
   if (detail.error?.code === "bad-parameter") return <Failed error={detail.error} />;
   return (
     <>
@@ -76,19 +76,41 @@ function One({ address, state }: { address: string; state: Data<AddressState> })
           filters={["fleet"]}
         />
       </Card>
-      <Card title="Other transactions" aside={recent.value && `from block ${count(recent.value.fromBlock)} on`}>
-        <Loaded of={recent} what="its other transactions">
-          {({ transactions }) => (
-            <Table
-              label="Transactions outside the mesh"
-              columns={UNINDEXED_COLUMNS}
-              keyOf={({ hash }) => hash}
-              items={transactions}
-              empty="These blocks have no other transactions of this address."
-            />
-          )}
-        </Loaded>
-      </Card>
+      <Others address={address} />
     </>
+  );
+}
+
+function Others({ address }: { address: string }): JSX.Element {
+  const { pathname, search } = usePageLocation();
+  const cursor = search.get("others") ?? "";
+  const recent = useData<RecentTransactions>(
+    withQuery(`/addresses/${address}/recent`, cursor && `cursor=${encodeURIComponent(cursor)}`),
+  );
+  return (
+    <Card title="Other transactions" aside={recent.value && `from block ${count(recent.value.fromBlock)} on`}>
+      <Loaded of={recent} what="its other transactions">
+        {({ transactions, dropped, next }) => (
+          <>
+            {(transactions.length > 0 || dropped === 0) && (
+              <Table
+                label="Transactions outside the mesh"
+                columns={UNINDEXED_COLUMNS}
+                keyOf={({ hash }) => hash}
+                items={transactions}
+                empty="These blocks have no other transactions of this address."
+              />
+            )}
+            {dropped > 0 && <Empty>The node no longer has {plural(dropped, "transaction")} of these blocks.</Empty>}
+            {(cursor !== "" || next !== undefined) && (
+              <p class="row">
+                {cursor !== "" && <a href={pathname}>Newest transactions</a>}
+                {next !== undefined && <a href={`${pathname}?others=${next}`}>Older transactions</a>}
+              </p>
+            )}
+          </>
+        )}
+      </Loaded>
+    </Card>
   );
 }

@@ -1,7 +1,7 @@
 /** Roles of an address, and its history from the index. */
 import { words } from "../../purposes.js";
 import type { Page } from "../../lines.js";
-import { ADDRESS } from "../../parameters.js";
+import { ADDRESS, wholeNumber } from "../../parameters.js";
 import { ProjectDecoder } from "../../project/project-decoder.js";
 import type { Query } from "../../query.js";
 import { isMentioned, readPage } from "../../lists.js";
@@ -10,7 +10,7 @@ import { solidityName } from "../../solidity-names.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { capital } from "../../wording.js";
 import { eventLine } from "../events/line.js";
-import { SEARCHED, recentOf } from "./recent.js";
+import { PAGE, recentOf } from "./recent.js";
 import { type AddressDetail, type AddressState, type HistoryLine, manifest } from "./view.js";
 
 interface MentionRow {
@@ -82,10 +82,10 @@ export const view: ViewServer = {
     },
     {
       path: "/addresses/:address/recent",
-      about: `Transactions of an address outside the mesh, in at most ${SEARCHED.blocks} of the newest blocks that have any`,
-      parameters: { address: ADDRESS },
+      about: `Transactions of an address outside the mesh, newest first and ${PAGE} at a time`,
+      parameters: { address: ADDRESS, cursor: wholeNumber("`next` of the previous answer") },
       asksNode: true,
-      answer: (context, query) => recentOf(context, query.hex("address")),
+      answer: (context, query) => recentOf(context, query.hex("address"), query.cursor),
     },
     {
       path: "/addresses/:address/state",

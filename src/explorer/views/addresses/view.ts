@@ -36,10 +36,14 @@ export interface AddressState {
 
 /** Transactions outside the mesh that an address sent or received, or that created it. */
 export interface RecentTransactions {
-  /** Oldest block that the search covers. */
+  /** Oldest block that the answer covers. */
   readonly fromBlock: number;
   /** Newest first. */
   readonly transactions: readonly UnindexedLine[];
+  /** Number of further transactions in these blocks, which the node no longer has. */
+  readonly dropped: number;
+  /** The `cursor` of the older transactions, if there are any. */
+  readonly next?: number | undefined;
 }
 
 export type HistoryLine = { readonly order: number } & (
