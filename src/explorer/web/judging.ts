@@ -1,9 +1,6 @@
 /** Runs the verification in a worker, again and again while its verdict is shown. */
-import { bytesToHex } from "@noble/hashes/utils.js";
 import { useEffect, useRef, useState } from "preact/hooks";
 
-import { mainObjectOf } from "../../base/encoding/files/certificate-file.js";
-import { decodeText } from "../../base/statements/text.js";
 import { isLive, useNews } from "./data.js";
 import { type Case, type Verdict, undecided } from "./verdict.js";
 
@@ -71,35 +68,4 @@ export function useVerdict(subject: Subject | undefined): Verdict | undefined {
   useNews("events", () => onNews.current());
   const verdict = judged?.subject === subject ? judged?.verdict : undefined;
   return verdict?.outcome === "accepted" && !isLive.value ? OFFLINE : verdict;
-}
-
-/** Converts pasted text (hexadecimal digits, Base64 or PEM) to hexadecimal. Returns undefined for other text. */
-export function hexOf(text: string): string | undefined {
-  const compact = text.replace(/\s+/g, "");
-  const digits = compact.replace(/^0x/i, "");
-  if (digits.length > 0 && digits.length % 2 === 0 && /^[0-9a-f]+$/i.test(digits)) return digits.toLowerCase();
-  try {
-    const main = mainObjectOf(text);
-    if (main !== undefined) return bytesToHex(main.der);
-    const base64 = compact.replace(/-/g, "+").replace(/_/g, "/");
-    if (base64.length < 8 || !/^[A-Za-z0-9+/]+={0,2}$/.test(base64)) return undefined;
-    return bytesToHex(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
-  } catch {
-    return undefined;
-  }
-}
-
-/**
- * Returns a file's content in hex. A file of hex digits, Base64, PEM or PKCS#7 is decoded first; any other is taken as binary.
- */
-export function hexOfFile(bytes: Uint8Array): string {
-  try {
-    const main = mainObjectOf(bytes);
-    if (main !== undefined) return bytesToHex(main.der);
-  } catch {
-    // The verdict then says that the file cannot be decoded.
-    return bytesToHex(bytes);
-  }
-  const text = decodeText(bytes);
-  return (/^[\t\n\r -~]*$/.test(text) ? hexOf(text) : undefined) ?? bytesToHex(bytes);
 }

@@ -3,9 +3,10 @@ import { useEffect, useRef, useState } from "preact/hooks";
 
 import { useData } from "../../web/data.js";
 import { capital, count } from "../../web/format.js";
-import { MAXIMUM_INPUT, type Subject, hexOf, hexOfFile, useVerdict } from "../../web/judging.js";
+import { MAXIMUM_INPUT, type Subject, useVerdict } from "../../web/judging.js";
 import { OutcomeBadge, TONES } from "../../web/outcome.js";
 import { Badge, Card, Facts, From, Hex, Link, Loaded, Loading, Time, Title, Marked } from "../../web/parts.js";
+import { hexOf, hexOfFile, linkedIn } from "../../web/pasted.js";
 import type { Check, Verdict } from "../../web/verdict.js";
 import type { Trust } from "./view.js";
 
@@ -47,7 +48,7 @@ function Judging(): JSX.Element {
     const mine = clear();
     try {
       const bytes = await given();
-      if (bytes === undefined) throw new Error("The input is not hexadecimal, Base64 or PEM.");
+      if (bytes === undefined) throw new Error("The input is not hexadecimal, Base64, PEM or a link with #verify=.");
       if (mine === newest.current) setState({ subject: { bytes } });
     } catch (error) {
       if (mine === newest.current) setState({ problem: error instanceof Error ? error.message : String(error) });
@@ -56,7 +57,7 @@ function Judging(): JSX.Element {
   // A link can carry the object in its fragment, which browsers do not send to servers.
   useEffect(() => {
     const takeLinked = (): void => {
-      const linked = /^#verify=([^&]+)/.exec(location.hash)?.[1]?.slice(0, 2 * MAXIMUM_INPUT);
+      const linked = linkedIn(location.hash)?.slice(0, 2 * MAXIMUM_INPUT);
       if (linked === undefined) return;
       setText(linked);
       void check(() => Promise.resolve(hexOf(linked)));
@@ -91,7 +92,7 @@ function Judging(): JSX.Element {
           take(event.dataTransfer?.files[0]);
         }}
       >
-        <label for="object">Hexadecimal, Base64 or PEM</label>
+        <label for="object">Hexadecimal, Base64, PEM or a link</label>
         <textarea
           id="object"
           rows={4}
