@@ -29,8 +29,10 @@ export function cellsOf(item: unknown): Cells {
   return cells;
 }
 
+const lastName = (path: string): string => path.slice(path.lastIndexOf(".") + 1);
+
 function add(cells: Map<string, string>, path: string, value: unknown): void {
-  const name = path.slice(path.lastIndexOf(".") + 1);
+  const name = lastName(path);
   if (value === null || value === undefined) return;
   if (Array.isArray(value)) cells.set(path, SENTENCES.has(name) ? sentence(value as readonly Part[]) : listed(value));
   else if (name === "args") cells.set(path, JSON.stringify(value));
@@ -53,6 +55,14 @@ function isoTime(seconds: number): string {
   return Number.isNaN(date.getTime()) ? String(seconds) : date.toISOString().replace(".000Z", "Z");
 }
 
+/** Returns a cell in the words that pages show for it. @param name the last part of the cell's name */
+function inWords(name: string, value: string): string {
+  if (name === "fleetId") return `fleet ${value}`;
+  if (name === "ok") return value === "true" ? "succeeded" : "failed";
+  if (name === "cancelledBy") return `cancelled by the committee ${value}`;
+  return value;
+}
+
 /**
  * Whether the cells contain each word of a search text. A number matches only a whole number, since its digits would
  * occur in most hashes. Times are not searched, because they have their own filters.
@@ -62,8 +72,7 @@ export function contains(cells: Cells, text: string, labels: Labels = new Map())
   const contract = cells.get("contract");
   const shown = contract === undefined ? [] : `${solidityName(contract)}.${cells.get("name") ?? ""}`;
   const all = [...cells]
-    .filter(([path]) => !TIMES.has(path.slice(path.lastIndexOf(".") + 1)))
-    .map(([path, value]) => (path.endsWith("fleetId") ? `fleet ${value}` : value))
+    .flatMap(([path, value]) => (TIMES.has(lastName(path)) ? [] : inWords(lastName(path), value)))
     .concat(shown)
     .join("\n")
     .replace(THOUSANDS, "")

@@ -68,6 +68,27 @@ describe("the explorer's lists", () => {
     return found;
   }
 
+  it("finds transactions by the outcome with which they are marked", async () => {
+    const call = { from: accountOf(1), contract: "rotation", method: "freeze" } as const;
+    const own = await openStage(new StagedMesh().at(T, call).at(T + 1, { ...call, failed: true }));
+    try {
+      for (const path of ["/transactions", "/addresses/:address/history"]) {
+        const found = async (q: string): Promise<unknown[]> =>
+          (await list(path, { q, address: accountOf(1) }, own)).items.map((item) => item["transaction"] ?? item);
+        for (const [q, block] of [
+          ["Failed", 2],
+          ["succeeded", 1],
+        ] as const) {
+          const [one, ...others] = await found(q);
+          expect(one, `${path} ${q}`).to.include({ block });
+          expect(others).to.deep.equal([]);
+        }
+      }
+    } finally {
+      own.close();
+    }
+  });
+
   it("filters revocations by device, fleet or account", async () => {
     const counts = async (values: Record<string, string>): Promise<unknown[]> =>
       (await list("/revocation/changes", values)).items.map(({ count }) => count);
