@@ -5,6 +5,7 @@
 import type { Database } from "./database.js";
 import type { ListFilter, Source } from "./lines.js";
 import { newest, textOf } from "./records.js";
+import { SOLIDITY_NAMES, contractKey } from "./solidity-names.js";
 import { parseTime } from "../base/statements/time.js";
 
 export interface Parameter {
@@ -98,6 +99,14 @@ export const TRANSACTION = matching("hash of the transaction", {
   example: (database) =>
     database.get<Pick<Source, "hash">>("SELECT hash FROM transactions ORDER BY id DESC LIMIT 1")?.hash,
 });
+
+export function contractName(about: string): Parameter {
+  return {
+    about: `${about}, by its name in Solidity or its short key`,
+    wanted: `one of ${Object.values(SOLIDITY_NAMES).join(", ")}`,
+    accepts: (value) => contractKey(value) !== undefined,
+  };
+}
 
 export const SHOW = oneOf(
   "`notable` leaves out routine: the heads, rotations and measurements of a healthy mesh",

@@ -23,3 +23,9 @@ export const SOLIDITY_NAMES: Readonly<Record<AnyContractName, string>> = {
 export function solidityName(key: string): string {
   return Object.hasOwn(SOLIDITY_NAMES, key) ? SOLIDITY_NAMES[key as AnyContractName] : key;
 }
+
+/** Converts "ShardMap" or "shards", in any case, to "shards"; undefined for the name of no contract. */
+export function contractKey(name: string): AnyContractName | undefined {
+  const keys = Object.keys(SOLIDITY_NAMES) as AnyContractName[];
+  return keys.find((key) => [key, SOLIDITY_NAMES[key]].some((one) => one.toLowerCase() === name.toLowerCase()));
+}

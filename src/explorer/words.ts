@@ -93,7 +93,8 @@ const shards = (args: Args, terms?: Json): Part[] => {
     subject === "0" ? [] : [link("device", String(BigInt(subject) - 1n), `device ${BigInt(subject) - 1n}`), " of "];
   return [link("shards", place, `version ${version}`), " of the shards of ", ...whose, fleet(args)];
 };
-const hasJointSettings = (args: Args): boolean =>
+/** Whether the `holders` of a call or an event are the settings of joint shards. */
+export const hasJointSettings = (args: Args): boolean =>
   isJoint(readHex(text(args["holders"]).slice(0, "0x00".length)) ?? new Uint8Array());
 const sharing = (args: Args, terms: Args): string => {
   if (hasJointSettings(args))

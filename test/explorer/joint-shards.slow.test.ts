@@ -3,11 +3,17 @@ import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 
+import { Query } from "../../src/explorer/query.js";
+import type { ViewContext, ViewRoute } from "../../src/explorer/view.js";
+import { view as contracts } from "../../src/explorer/views/contracts/server.js";
+import type { ReadAnswer } from "../../src/explorer/views/contracts/view.js";
 import type { Finding } from "../../src/explorer/views/overview/view.js";
 import type { Schedule, ShardsOf, VersionDetail } from "../../src/explorer/views/shards/view.js";
+import type { TransactionDetail } from "../../src/explorer/views/transactions/view.js";
 import { encodeJointSettings, jointRoot } from "../../src/shards/core/joint/settings.js";
 import { periodTimes } from "../../src/shards/core/joint/terms.js";
 import { masterCode, ownerFingerprint } from "../../src/shards/core/master-approval.js";
+import { encodeHolders } from "../../src/shards/core/shard-map.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { jointTerms } from "../shards/joint/samples.js";
 import {
@@ -52,6 +58,26 @@ describe("the explorer's joint shards", () => {
   const detail = (version: string) =>
     stage.answer<VersionDetail>("/shards/:fleet/:subject/:version", { ...whose, version });
   const schedule = () => stage.answer<Schedule>("/shards/:fleet/:subject", whose);
+  const STORED = {
+    scheme: 2,
+    threshold: 2,
+    shards: 3,
+    replicas: 2,
+    validFrom: T,
+    validUntil: END,
+    graceSeconds: 3_600,
+  };
+  const HOLDERS = [1, 2, 3].map((i) => ({ tlsPin: new Uint8Array(32).fill(i), endpoint: `h${i}.example:8443` }));
+  /** Reads `mapOf` from a node that answers with zeros. */
+  async function mapOf(version: string): Promise<ReadAnswer> {
+    const route = contracts.routes.find(({ method }) => method === "POST") as ViewRoute;
+    const endpoint = { send: async () => `0x${"00".repeat(12 * 32)}` } as unknown as ViewContext["endpoint"];
+    const body = { signature: "mapOf(uint64,uint64,uint32)", args: ["1", "0", version] };
+    return (await route.answer(
+      { ...stage.context, endpoint },
+      new Query(route, { name: "ShardMap" }, { body }),
+    )) as ReadAnswer;
+  }
   async function warnings(): Promise<string> {
     const { findings } = await stage.answer<{ findings: Finding[] }>("/overview");
     return findings.flatMap((one) => (one.title.startsWith("Shards") && one.level !== "good" ? one.detail : [])).join();
@@ -108,6 +134,29 @@ describe("the explorer's joint shards", () => {
     expect((await schedule()).current).to.equal(undefined);
   });
 
+  it("ends an invalidated version at its invalidation, without grace", async () => {
+    await emit(T + DAY, ofMap("MapInvalidated", { version: 1 }));
+    expect(await detail("1")).to.include({ status: "invalidated", validUntil: T + DAY, graceSeconds: 0 });
+  });
+
+  it("marks the fields that a joint or an invalidated version does not use, wherever they are decoded", async () => {
+    const sharing = ["scheme", "threshold", "shards", "replicas"];
+    const { hash } = (await detail("1")).source;
+    const { events } = await stage.answer<TransactionDetail>("/transactions/:hash", { hash });
+    expect(events[0]?.remarks).to.have.keys([...sharing, "holders"]);
+    const { remarks } = await mapOf("0x1");
+    expect(remarks).to.have.keys([...sharing, "holdersHash"]);
+    expect(remarks?.["threshold"]).to.match(/^not used .* any 5 of the 7 members/);
+
+    await emit(T + 1, ofMap("MapRotated", { terms: { ...STORED, version: 2 }, holders: encodeHolders(HOLDERS) }));
+    const stored = await stage.answer<TransactionDetail>("/transactions/:hash", {
+      hash: (await detail("2")).source.hash,
+    });
+    expect([stored.events[0]?.remarks, (await mapOf("2")).remarks]).to.deep.equal([undefined, undefined]);
+    await emit(T + 2, ofMap("MapInvalidated", { version: 2 }));
+    expect((await mapOf("2")).remarks).to.have.keys(["validUntil", "graceSeconds"]);
+  });
+
   it("shows no version as in force that was shortened to before its start", async () => {
     await emit(T + 1, ofMap("MapShortened", { version: 1, validUntil: T - 1, graceSeconds: 3_600 }));
     stage.set({ now: T + 2 });
@@ -139,6 +188,19 @@ describe("the explorer's joint shards", () => {
         await page.setViewportSize(PHONE);
         await drawn(page);
         expect(await overflow(page), path).to.be.at.most(0);
+      }
+      await page.goto(`${server.url}/transactions/${(await detail("1")).source.hash}`);
+      await page.locator("details.event summary").click();
+      await page.getByText("not used by joint shards: a key needs a quorum").waitFor();
+
+      await emit(T + 1, ofMap("MapRotated", { terms: { ...STORED, version: 2 }, holders: encodeHolders(HOLDERS) }));
+      await emit(T + DAY, ofMap("MapInvalidated", { version: 2 }));
+      for (const path of ["/shards/1/0", "/shards/1/0/2"]) {
+        await page.goto(server.url + path);
+        await page.getByText("so its holders delete its shards").waitFor();
+        expect(await page.innerText("main"), path)
+          .to.contain("without grace")
+          .and.not.match(/1 h of grace|is kept|are kept/);
       }
       expect(complaints).to.deep.equal([]);
     } finally {

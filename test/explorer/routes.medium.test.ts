@@ -112,6 +112,15 @@ describe("the description of the explorer's API", () => {
     expect(await request(api.refused)).to.include({ status: 400, name: "limit" });
   });
 
+  it("accepts a contract's name in Solidity, as pages show it, wherever it accepts the short key", async () => {
+    const read = async (path: string): Promise<unknown> => (await fetch(`${server.url}/api${path}`)).json();
+    for (const path of ["/contracts/", "/events?contract="]) {
+      const expected = await read(`${path}fleets`);
+      expect(JSON.stringify(expected)).to.contain("FleetRegist").and.not.contain("bad-parameter");
+      for (const name of ["FleetRegistry", "fleetregistry"]) expect(await read(path + name)).to.deep.equal(expected);
+    }
+  });
+
   it("documents which routes return 404 for an object that does not exist", async () => {
     const absent: Readonly<Record<string, string>> = {
       account: accountOf(99),

@@ -6,7 +6,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { asServiceCommands } from "../../base/statements/service-commands.js";
-import type { Json } from "../json.js";
+import type { Json, Remarks } from "../json.js";
 import type { Source } from "../lines.js";
 import type { LinkKind, Sentence } from "../sentence.js";
 import { LATE_SECONDS, isOfSnapshot } from "../wording.js";
@@ -287,10 +287,12 @@ export function Value({
   value,
   name = "",
   isVerbatim = false,
+  remarks,
 }: {
   value: Json;
   name?: string;
   isVerbatim?: boolean;
+  remarks?: Remarks | undefined;
 }): JSX.Element {
   if (value === null || value === undefined) return <span class="quiet">none</span>;
   if (Array.isArray(value)) {
@@ -300,14 +302,14 @@ export function Value({
       <ol class="values" start={0}>
         {list.map((item, i) => (
           <li key={i}>
-            <Value value={item} name={name} isVerbatim={isVerbatim} />
+            <Value value={item} name={name} isVerbatim={isVerbatim} remarks={remarks} />
           </li>
         ))}
       </ol>
     );
   }
   if (typeof value === "object")
-    return <Arguments args={value as Readonly<Record<string, Json>>} isVerbatim={isVerbatim} />;
+    return <Arguments args={value as Readonly<Record<string, Json>>} isVerbatim={isVerbatim} remarks={remarks} />;
   const text = String(value);
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return <Link kind="address" value={text} label={text} />;
   if (text.startsWith("0x")) return <code class="break">{text}</code>;
@@ -346,9 +348,11 @@ function amount(wei: string): string {
 export function Arguments({
   args,
   isVerbatim = false,
+  remarks = {},
 }: {
   args: Readonly<Record<string, Json>>;
   isVerbatim?: boolean;
+  remarks?: Remarks | undefined;
 }): JSX.Element {
   const entries = Object.entries(args);
   if (entries.length === 0) return <span class="quiet">none</span>;
@@ -358,7 +362,8 @@ export function Arguments({
         <div key={name}>
           <dt class="break">{isVerbatim ? name : words(name)}</dt>
           <dd>
-            <Value value={value} name={name} isVerbatim={isVerbatim} />
+            <Value value={value} name={name} isVerbatim={isVerbatim} remarks={remarks} />
+            {Object.hasOwn(remarks, name) && <span class="quiet"> ({remarks[name]})</span>}
           </dd>
         </div>
       ))}

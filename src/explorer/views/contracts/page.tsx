@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
+import { contractKey, solidityName } from "../../solidity-names.js";
 import { ApiError, ask, useData } from "../../web/data.js";
 import { capital, count, words } from "../../web/format.js";
 import { usePageLocation } from "../../web/navigation.js";
@@ -45,7 +46,7 @@ function columnsWith(compared: ComparedContracts | undefined): readonly Column<C
     {
       title: "Contract",
       width: 1.2,
-      cell: ({ name, solidityName }) => <Link kind="contract" value={name} label={solidityName} />,
+      cell: ({ name }) => <Link kind="contract" value={name} label={solidityName(name)} />,
     },
     { title: "Contains", width: 3, cell: ({ about }) => about },
     { title: "Source", width: 0.8, cell: source },
@@ -82,7 +83,7 @@ function One({ name }: { name: string }): JSX.Element {
   const tab = TABS.find((one) => one === given) ?? "read";
   return (
     <>
-      <Title kind="Contract">{detail.value?.solidityName ?? name}</Title>
+      <Title kind="Contract">{solidityName(contractKey(name) ?? name)}</Title>
       <Loaded of={detail} what="the contract">
         {(contract) => (
           <>
@@ -292,7 +293,7 @@ function Read({
         {answer === undefined ? null : (
           <>
             <p class="quiet">As of block {count(answer.block)}:</p>
-            <Arguments args={answer.values} />
+            <Arguments args={answer.values} remarks={answer.remarks} />
           </>
         )}
       </div>

@@ -14,12 +14,13 @@ import { inParallel } from "../../../base/runtime/in-parallel.js";
 import { argumentName } from "../../abi.js";
 import { fieldsOf } from "../../decoding.js";
 import { words } from "../../purposes.js";
-import { type Parameter as Definition, oneOf } from "../../parameters.js";
+import { type Parameter as Definition, contractName } from "../../parameters.js";
 import { type Query, badParameter, notFound } from "../../query.js";
-import { solidityName } from "../../solidity-names.js";
+import { contractKey, solidityName } from "../../solidity-names.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { knownCode } from "../../../ledger/moves/known-code.js";
 import { NEWEST_RELEASE } from "../../../ledger/release.js";
+import { remarksOnMap } from "../shards/remarks.js";
 import { sourcesOf } from "./sources.js";
 import { expectationOf } from "./types.js";
 import {
@@ -76,10 +77,10 @@ function lineOf({ database, addresses }: ViewContext, name: AnyContractName): Co
   };
 }
 
-const NAME: Definition = { ...oneOf("the contract", NAMES), example: () => "registry" };
+const NAME: Definition = { ...contractName("the contract"), example: () => "registry" };
 
 function nameOf({ addresses }: ViewContext, query: Query): AnyContractName {
-  const name = query.required("name") as AnyContractName;
+  const name = contractKey(query.required("name")) as AnyContractName;
   if (name in addresses) return name;
   throw notFound(`contract ${name} of this mesh`);
 }
@@ -169,7 +170,11 @@ async function read(context: ViewContext, query: Query): Promise<ReadAnswer> {
       await endpoint.send("eth_call", [{ to: addresses[name], data }, hexNumber(block)]),
       endpoint.label,
     );
-    return { block, values: fieldsOf(fragment.outputs, INTERFACES[name].decodeFunctionResult(fragment, answer)) };
+    const values = fieldsOf(fragment.outputs, INTERFACES[name].decodeFunctionResult(fragment, answer));
+    const isOfMap = name === "shards" && fragment.name === "mapOf";
+    const [fleetId, subject, version] = isOfMap ? INTERFACES[name].decodeFunctionData(fragment, data) : [];
+    const remarks = isOfMap ? remarksOnMap(context, Number(fleetId), String(subject), Number(version)) : undefined;
+    return { block, values, remarks };
   } catch (error) {
     if (error instanceof LedgerError && error.code === "rpc" && error.details["data"] !== undefined) {
       throw revertError(error.details["data"] as string, `answer ${fragment.name}`, error);

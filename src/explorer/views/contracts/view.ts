@@ -1,5 +1,5 @@
 /** The mesh's contracts, and read access to them. */
-import type { Json } from "../../json.js";
+import type { Json, Remarks } from "../../json.js";
 import type { Manifest } from "../../manifest.js";
 
 export const manifest: Manifest = {
@@ -72,4 +72,5 @@ export interface ContractSource extends ComparedCode {
 export interface ReadAnswer {
   readonly block: number;
   readonly values: Readonly<Record<string, Json>>;
+  readonly remarks?: Remarks | undefined;
 }

@@ -1,7 +1,8 @@
 /** Lists events, newest first: all, or those with a name or of a contract. */
 import { INTERFACES } from "../../../ledger/contracts.js";
 import type { Page } from "../../lines.js";
-import { SHOW, matching, oneOf } from "../../parameters.js";
+import { contractKey } from "../../solidity-names.js";
+import { SHOW, contractName, matching, oneOf } from "../../parameters.js";
 import { mentioning, readPage } from "../../lists.js";
 import { type EventRow, argsOf } from "../../records.js";
 import type { ViewServer } from "../../view.js";
@@ -28,14 +29,14 @@ export const view: ViewServer = {
           wanted: "the name of an event",
           pattern: new RegExp(`^(${NAMES.map(({ name }) => name).join("|")})$`),
         }),
-        contract: oneOf("contract of the events", Object.keys(INTERFACES)),
+        contract: contractName("contract of the events"),
         show: SHOW,
         without: oneOf("leaves out only heads and checkpoints, unless another filter selects events", ["routine"]),
       },
       list: { filters: ["account", "fleet"] },
       answer({ database }, query): Page<EventItem> {
         const name = query.text("name");
-        const contract = query.text("contract");
+        const contract = contractKey(query.text("contract") ?? "");
         const about = mentioning<EventRow>(database, "events", query);
         const [column, value] = name !== undefined ? ["name", name] : ["contract", contract];
         const isAll = about.values.length === 0;

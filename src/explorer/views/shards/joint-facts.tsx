@@ -3,7 +3,7 @@ import type { ComponentChildren, JSX } from "preact";
 
 import { plural, span } from "../../web/format.js";
 import { Badge, Hex, Link } from "../../web/parts.js";
-import type { JointLine, VersionLine } from "./view.js";
+import { type JointLine, type VersionLine, isOver } from "./view.js";
 
 type Fact = readonly [string, ComponentChildren];
 
@@ -48,10 +48,10 @@ export function jointFacts(line: VersionLine, joint: JointLine): readonly Fact[]
 
 function Signers({ of: line, joint: { epoch, signers } }: { of: VersionLine; joint: JointLine }): JSX.Element {
   if (epoch === undefined) return <>the committee; the index has none for this version</>;
-  const isOver = line.status === "ended" || line.status === "invalidated";
   return (
     <>
-      any {line.threshold} of {line.shards} members of the committee, {isOver ? "last" : "now"} that of epoch {epoch}:
+      any {line.threshold} of {line.shards} members of the committee, {isOver(line) ? "last" : "now"} that of epoch{" "}
+      {epoch}:
       {signers.map((account) => (
         <div key={account}>
           <Link kind="validator" value={account} />

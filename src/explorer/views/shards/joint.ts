@@ -20,7 +20,7 @@ export function jointFields(
   end: number,
 ): Pick<VersionLine, "scheme" | "threshold" | "shards" | "replicas" | "joint"> {
   const sql = "SELECT * FROM events WHERE name = 'OfficeTaken' AND time <= ? ORDER BY id DESC LIMIT 1";
-  const office = database.get<EventRow>(sql, row.invalidated === 1 ? Math.min(row.time, end) : end);
+  const office = database.get<EventRow>(sql, end);
   const args = office && argsOf(office);
   const signers = listOf(args ?? {}, "committee").map((account) => account.toLowerCase());
   return {

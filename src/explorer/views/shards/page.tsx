@@ -10,15 +10,16 @@ import { now } from "../../web/settings.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
 import { jointFacts } from "./joint-facts.js";
 import { MEANINGS, MapLink, Status, Subject, Term, VersionLink, inForce, nameOf, pathOf, sharing } from "./parts.js";
-import type {
-  HolderLine,
-  LimitLine,
-  OfferLine,
-  Place,
-  Schedule,
-  ShardTotals,
-  VersionDetail,
-  VersionLine,
+import {
+  type HolderLine,
+  type LimitLine,
+  type OfferLine,
+  type Place,
+  type Schedule,
+  type ShardTotals,
+  type VersionDetail,
+  type VersionLine,
+  isOver,
 } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
@@ -86,7 +87,16 @@ const MAPS: readonly Column<Schedule>[] = [
       return `${threshold} of ${shards}, ${plural(replicas, "copy", "copies")}`;
     },
   },
-  { title: "Holders", isNumber: true, width: 0.7, cell: ({ current, latest }) => (current ?? latest).holders ?? "?" },
+  {
+    title: "Holders",
+    isNumber: true,
+    width: 0.7,
+    cell: ({ current, latest }) => {
+      const shown = current ?? latest;
+      if (shown.joint !== undefined) return <span class="quiet">not used</span>;
+      return isOver(shown) ? <span class="quiet">none</span> : (shown.holders ?? "invalid");
+    },
+  },
   {
     title: "Published by",
     width: 1.1,
@@ -146,10 +156,11 @@ const HOLDERS: readonly Column<HolderLine>[] = [
   },
 ];
 
-function Keepers({ of: { keepers, keepersSource, replicas, joint } }: { of: VersionDetail }): JSX.Element | null {
+function Keepers({ of: line }: { of: VersionDetail }): JSX.Element | null {
+  const { keepers, keepersSource, replicas, joint, version, status } = line;
   if (joint !== undefined) return null;
   return (
-    <Card title="Holders" aside={<From source={keepersSource} />}>
+    <Card title={isOver(line) ? "Former holders" : "Holders"} aside={<From source={keepersSource} />}>
       {keepers === undefined ? (
         <p class="answer bad">
           <Badge tone="bad">invalid list</Badge> The list of holders on the ledger cannot be decoded. The committee does
@@ -157,10 +168,17 @@ function Keepers({ of: { keepers, keepersSource, replicas, joint } }: { of: Vers
         </p>
       ) : (
         <>
-          <p>
-            Each shard is kept by {plural(replicas, "holder")} of {keepers.length}, which are determined by its id:
-            search for the id to see them.
-          </p>
+          {isOver(line) ? (
+            <p>
+              Version {version} {status === "ended" ? "has ended" : "was invalidated"}, so its holders delete its shards
+              and serve none.
+            </p>
+          ) : (
+            <p>
+              Each shard is kept by {plural(replicas, "holder")} of {keepers.length}, which are determined by its id:
+              search for the id to see them.
+            </p>
+          )}
           <Table label="Holders" columns={HOLDERS} keyOf={({ tlsPin }) => tlsPin} items={keepers} />
         </>
       )}
@@ -223,7 +241,7 @@ function Map({ schedule, path }: { schedule: Schedule; path: string }): JSX.Elem
   const offers = useTable<OfferLine>(`/shard-offers/${schedule.fleetId}`, { prefix: "offers" });
   return (
     <>
-      <Card title="Current version">
+      <Card title={schedule.current === undefined ? "Newest version" : "Current version"}>
         <Facts list={[...inForce(schedule), ["Map root", <Hex value={shown.root} />]]} />
       </Card>
       <Loaded of={detail} what="its holders">
@@ -248,7 +266,7 @@ function Map({ schedule, path }: { schedule: Schedule; path: string }): JSX.Elem
             columns={OFFERS}
             keyOf={({ id }) => id}
             list={offers}
-            empty="None; the shards are kept by validators."
+            empty="None, so only validators can be holders."
           />
         </Card>
       )}
@@ -292,10 +310,11 @@ function Version({ fleet, subject, version }: { fleet: string; subject: string; 
                     </>,
                   ],
                   ["Valid", <Term of={line} />],
-                  line.joint === undefined && [
-                    "Schedule",
-                    `the next version is due ${span(line.rotationSeconds)} after its start`,
-                  ],
+                  line.joint === undefined &&
+                    !isOver(line) && [
+                      "Schedule",
+                      `the next version is due ${span(line.rotationSeconds)} after its start`,
+                    ],
                   ...(line.joint === undefined
                     ? [["Scheme", capital(sharing(line))] as const]
                     : jointFacts(line, line.joint)),
@@ -327,8 +346,10 @@ const PLACES: readonly Column<Place>[] = [
   {
     title: "Holders",
     width: 3,
-    cell: ({ keepers, isJoint }) =>
-      keepers.length === 0 ? (
+    cell: ({ keepers, isJoint, status }) =>
+      isOver({ status }) && !isJoint ? (
+        <Empty>none: holders delete the shards of this version</Empty>
+      ) : keepers.length === 0 ? (
         <Empty>{isJoint ? "none: joint shards are not stored" : "the list of holders is invalid"}</Empty>
       ) : (
         <ol class="plain">

@@ -7,7 +7,7 @@ import { count, plural, span } from "../../web/format.js";
 import { Badge, Card, Countdown, Empty, Facts, From, Link, Loaded, Time } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import { jointFacts } from "./joint-facts.js";
-import type { Schedule, ShardsOf, Turn, VersionLine, Whose } from "./view.js";
+import { type Schedule, type ShardsOf, type Turn, type VersionLine, type Whose, isOver } from "./view.js";
 
 const TONES: Readonly<Record<MapStatus, "good" | "warning" | "bad" | "note">> = {
   pending: "note",
@@ -60,9 +60,11 @@ export function MapLink({ of }: { of: Whose }): JSX.Element {
 }
 
 /** Formats "any 3 of 5 shards rebuild a key; each is kept 3 times". */
-export function sharing({ scheme, threshold, shards, replicas }: VersionLine): string {
+export function sharing(line: VersionLine): string {
+  const { scheme, threshold, shards, replicas } = line;
+  const [rebuild, is] = isOver(line) ? ["rebuilt", "was"] : ["rebuild", "is"];
   const rebuilt = scheme === "Shamir" ? `any ${threshold} of ${shards} shards` : `all ${plural(shards, "segment")}`;
-  return `${rebuilt} rebuild a key; each is kept ${replicas === 1 ? "once" : `${replicas} times`}`;
+  return `${rebuilt} ${rebuild} a key; each ${is} kept ${replicas === 1 ? "once" : `${replicas} times`}`;
 }
 
 export function NextTurn({ turn }: { turn: Turn | undefined }): JSX.Element {
@@ -115,6 +117,12 @@ export function inForce({ current, latest, turn }: Schedule): readonly (readonly
 
 /** Validity of a version, and its grace period. */
 export function Term({ of: { validFrom, validUntil, graceSeconds } }: { of: VersionLine }): JSX.Element {
+  if (validUntil === validFrom && graceSeconds === 0)
+    return (
+      <>
+        never: it was ended before its start at <Time at={validFrom} />
+      </>
+    );
   return (
     <>
       <Time at={validFrom} /> to <Time at={validUntil} /> (<Countdown to={validUntil} />

@@ -21,10 +21,13 @@ const SCOPES = 20;
 
 export function versionLine(database: Database, row: VersionRow, now: number): VersionLine {
   const { fleetId, subject, version, scheme, threshold, shards, replicas, root } = row;
-  const { validFrom, graceSeconds, rotationSeconds, invalidated } = row;
+  const { validFrom, rotationSeconds } = row;
+  // An invalidation is a version's last change, so the row has its time.
+  const invalidated = row.invalidated === 1;
+  const graceSeconds = invalidated ? 0 : row.graceSeconds;
   const next = versionNow(database, fleetId, subject, version + 1);
-  const end = Math.min(row.validUntil, next?.validFrom ?? Infinity);
-  const status: MapStatus = mapStatus({ validFrom, end, graceSeconds, invalidated: invalidated === 1 }, now);
+  const end = Math.min(row.validUntil, next?.validFrom ?? Infinity, invalidated ? row.time : Infinity);
+  const status: MapStatus = mapStatus({ validFrom, end, graceSeconds, invalidated }, now);
   return {
     fleetId,
     subject,
@@ -35,7 +38,7 @@ export function versionLine(database: Database, row: VersionRow, now: number): V
     shards,
     replicas,
     validFrom,
-    // A version that was replaced before its start was never valid.
+    // A version that was replaced or invalidated before its start was never valid.
     validUntil: Math.max(end, validFrom),
     graceSeconds,
     rotationSeconds,

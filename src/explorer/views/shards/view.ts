@@ -29,7 +29,7 @@ export interface VersionTerms
 
 /**
  * A version's current state. Its validity reflects any shortening, and ends when the next version begins if that is
- * earlier.
+ * earlier. An invalidation ends it too, and leaves no grace.
  */
 export interface VersionLine extends VersionTerms {
   readonly status: MapStatus;
@@ -41,6 +41,10 @@ export interface VersionLine extends VersionTerms {
   /** Transaction that published it. */
   readonly source: Source;
 }
+
+/** Whether a version can no longer be used, so that its holders delete its shards. */
+export const isOver = ({ status }: Pick<VersionLine, "status">): boolean =>
+  status === "ended" || status === "invalidated";
 
 /** The details of a version of joint shards. */
 export interface JointLine {

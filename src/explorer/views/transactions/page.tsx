@@ -105,7 +105,7 @@ function One({ hash }: { hash: string }): JSX.Element {
               {Object.keys(one.args).length === 0 ? (
                 <Empty>The call has no arguments.</Empty>
               ) : (
-                <Arguments args={one.args} />
+                <Arguments args={one.args} remarks={one.remarks} />
               )}
             </Card>
           )}
@@ -116,7 +116,7 @@ function One({ hash }: { hash: string }): JSX.Element {
                 <summary>
                   {solidityName(event.contract)}.<strong>{event.name}</strong>
                 </summary>
-                <Arguments args={event.args} />
+                <Arguments args={event.args} remarks={event.remarks} />
               </details>
             ))}
             {project?.events.map((event) => (

@@ -17,12 +17,18 @@ import { type EventRow, type TransactionRow, argsOf, transactionLine } from "../
 import { notOnChain, plainTransaction } from "../../unindexed.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { eventLine } from "../events/line.js";
+import { remarksOnArguments } from "../shards/remarks.js";
 import { type Failure, type NodeTransaction, type TransactionDetail, manifest } from "./view.js";
 
 const MOST = 500;
 
 function rowOf({ database }: ViewContext, hash: string): TransactionRow | undefined {
   return database.get<TransactionRow>("SELECT * FROM transactions WHERE hash = ?", hash);
+}
+
+function explainedArguments(row: TransactionRow | EventRow): Pick<TransactionDetail, "args" | "remarks"> {
+  const args = argsOf(row);
+  return { args, remarks: remarksOnArguments(row.contract, args) };
 }
 
 async function fromNode(context: ViewContext, hash: string): Promise<NodeTransaction> {
@@ -124,8 +130,8 @@ export const view: ViewServer = {
         );
         return {
           ...transactionLine(row),
-          args: argsOf(row),
-          events: events.map((event) => ({ ...eventLine(context.database, event), args: argsOf(event) })),
+          ...explainedArguments(row),
+          events: events.map((event) => ({ ...eventLine(context.database, event), ...explainedArguments(event) })),
         };
       },
     },

@@ -1,7 +1,7 @@
 /** Transactions of the mesh, with a description of each. */
 import type { ChainLog } from "../../chain.js";
 import type { EventLine, TransactionLine, PlainTransaction } from "../../lines.js";
-import type { Args } from "../../json.js";
+import type { Args, Remarks } from "../../json.js";
 import type { Manifest } from "../../manifest.js";
 import type { ProjectItem } from "../../project/activity.js";
 
@@ -37,9 +37,11 @@ export interface Failure {
 
 export interface EventWithArgs extends EventLine {
   readonly args: Args;
+  readonly remarks?: Remarks | undefined;
 }
 
 export interface TransactionDetail extends TransactionLine {
   readonly args: Args;
+  readonly remarks?: Remarks | undefined;
   readonly events: readonly EventWithArgs[];
 }
