@@ -55,6 +55,17 @@ function isoTime(seconds: number): string {
   return Number.isNaN(date.getTime()) ? String(seconds) : date.toISOString().replace(".000Z", "Z");
 }
 
+/** Returns the devices that an item refers to, as "device 7", which its cells may have as a bare number or not at all. */
+export function subjectsOf(value: unknown): string[] {
+  if (typeof value !== "object" || value === null) return [];
+  const { kind, value: linked, name, device, subject } = value as Readonly<Record<string, unknown>>;
+  // The subject of a shard map is a device's index + 1.
+  const ofMap = typeof subject === "string" && /^[1-9]\d*$/.test(subject) ? String(BigInt(subject) - 1n) : undefined;
+  const index = kind === "device" ? (linked ?? name) : (device ?? ofMap);
+  const own = typeof index === "string" || typeof index === "number" ? [`device ${index}`] : [];
+  return [...own, ...Object.values(value).flatMap(subjectsOf)];
+}
+
 /** Returns a cell in the words that pages show for it. @param name the last part of the cell's name */
 function inWords(name: string, value: string): string {
   if (name === "fleetId") return `fleet ${value}`;

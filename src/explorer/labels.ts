@@ -10,7 +10,7 @@ import { parseMember, operatorOf } from "../operator/mesh/genesis.js";
 import type { Database } from "./database.js";
 import { readMeta, writeMeta } from "./schema.js";
 
-/** Names by account in lower case, or by "fleet 3". */
+/** Names by account in lower case, by "fleet 3", or for a registrar's data by "device 512". */
 export type Labels = ReadonlyMap<string, string>;
 
 const MAXIMUM_BYTES = 2 << 20;
@@ -60,7 +60,13 @@ export async function operatorLabels(meshFile: string | undefined, memberFiles: 
   );
 }
 
-const asLabel = (name: string): string => [...visibleText(name)].slice(0, MAXIMUM_LENGTH).join("");
+/** Makes a name safe and short enough for a label. */
+export function asLabel(name: string): string {
+  const characters = [...visibleText(name)];
+  return characters.length > MAXIMUM_LENGTH
+    ? `${characters.slice(0, MAXIMUM_LENGTH - 1).join("")}…`
+    : characters.join("");
+}
 
 /**
  * Labels validators with the reported names whose hashes the ledger has for them. The index keeps these names, since

@@ -3,11 +3,11 @@
  * without a database index are applied to a limited number of rows for each request, so that no request takes long; a
  * page may then have fewer items than its limit, or none, and `next` continues the search.
  */
-import { cellsOf, contains } from "./cells.js";
+import { cellsOf, contains, subjectsOf } from "./cells.js";
 import type { Database } from "./database.js";
-import { labelled } from "./labels.js";
+import { type Labels, labelled } from "./labels.js";
 import type { Page } from "./lines.js";
-import { type Query, badParameter } from "./query.js";
+import { type Query, badParameter, numberIn } from "./query.js";
 import type { EventRow } from "./records.js";
 import { rowNumber } from "./schema.js";
 import type { Value } from "../base/runtime/sqlite.js";
@@ -220,13 +220,25 @@ function filtersOf<R, T>(query: Query, request: ListRequest<R, T>): Filter<R, T>
   const fleetId = query.optionalNumber("fleet");
   if (fleetId !== undefined && isOfFleet !== undefined) filters.push((row, item) => isOfFleet(row, item, fleetId));
   const text = query.text("q")?.trim();
-  const device = /^(?:device\s+)?(\d{1,13})$/i.exec(text ?? "")?.[1];
-  if (device !== undefined && isOfDevice !== undefined) filters.push((row) => isOfDevice(row, Number(device)));
-  else if (text !== undefined && text !== "") {
-    const named = new Map(text.split(/\s+/).flatMap((word) => labelled(query.labels, word, LABELS)));
-    filters.push((_, item) => contains(cellsOf(item), text, named));
-  }
+  if (text !== undefined && text !== "") filters.push(textFilter(text, query.labels, isOfDevice));
   return filters;
+}
+
+function textFilter<R, T>(text: string, labels: Labels, isOfDevice: ListRequest<R, T>["isOfDevice"]): Filter<R, T> {
+  // The whole text comes first, since a common word may use up the limit.
+  const named = new Map([text, ...text.split(/\s+/)].flatMap((word) => labelled(labels, word, LABELS)));
+  const devices = [...named.keys()].flatMap((subject) => numberIn(subject, "device", 13) ?? []);
+  const index = numberIn(text, "device", 13);
+  if (index !== undefined && isOfDevice !== undefined) {
+    // A bare number may also be a serial number.
+    const wanted = /^\d+$/.test(text) ? [index, ...devices] : [index];
+    return (row) => wanted.some((one) => isOfDevice(row, one));
+  }
+  return (row, item) => {
+    const subjects = named.size === 0 ? [] : subjectsOf(item);
+    for (const device of devices) if (isOfDevice?.(row, device) === true) subjects.push(`device ${device}`);
+    return contains(new Map([...cellsOf(item), ["subjects", subjects.join("\n")]]), text, named);
+  };
 }
 
 function isWithin(time: number | undefined, from: number, to: number): boolean {

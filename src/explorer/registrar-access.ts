@@ -1,5 +1,6 @@
 /** Shares one recent view of a registrar's private data between requests. */
 import type { FleetAnswers } from "../fleet/answers/answers.js";
+import { type Labels, asLabel } from "./labels.js";
 
 /** Runs `work` with a fresh view of the registrar's data. */
 export type WithAnswers = (work: (answers: FleetAnswers) => Promise<void>) => Promise<void>;
@@ -23,7 +24,13 @@ interface Snapshot {
   users: number;
 }
 
+export function fleetLabelsOf(answers: FleetAnswers): Labels {
+  return new Map([...answers.fleetNames()].map(([fleet, name]) => [`fleet ${fleet}`, asLabel(name)]));
+}
+
 export class RegistrarAccess {
+  /** The fleets' names in the last view that was opened, for answers that must not wait for the registrar's data. */
+  fleetLabels: Labels = new Map();
   readonly #withAnswers: WithAnswers;
   readonly #now: () => number;
   #current: Snapshot | undefined;
@@ -66,6 +73,7 @@ export class RegistrarAccess {
     let closed = released;
     const answers = new Promise<FleetAnswers>((resolve, reject) => {
       closed = this.#withAnswers((opened) => {
+        this.fleetLabels = fleetLabelsOf(opened);
         resolve(opened);
         return released;
       }).catch(reject);

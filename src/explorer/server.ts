@@ -20,6 +20,7 @@ import type { Database } from "./database.js";
 import type { Follower } from "./follower.js";
 import { type Labels, labelled } from "./labels.js";
 import { BODY_BYTES, REQUESTS } from "./limits.js";
+import { labelsFor, withNames } from "./private-names.js";
 import type { Live } from "./live.js";
 import { type DownloadFormat, type ReadPage, fileOf } from "./download.js";
 import type { Page } from "./lines.js";
@@ -27,6 +28,7 @@ import { MAXIMUM_LIMIT, TRANSACTION, anyText, fromEvent } from "./parameters.js"
 import { Query, type QueryOptions } from "./query.js";
 import type { RegistrarAccess } from "./registrar-access.js";
 import type { StaticFile } from "./static-files.js";
+import type { Access } from "./status.js";
 import type { Found } from "./found.js";
 import { short } from "./wording.js";
 import type { RouteDefinition, RouteGroup, ViewContext, ViewRoute, ViewServer } from "./view.js";
@@ -85,11 +87,16 @@ const HEADERS = {
 };
 
 const MAXIMUM_FOUND = 12;
+/** Number of results that are found by a part of their name. */
+const MAXIMUM_NAMED = 8;
 const NOT_BUILT =
   "<!doctype html><html lang=en><title>Swarmkeep explorer</title><p>The pages have not been built. Run <code>npm run build</code> in a checkout with its development dependencies. The API is at <a href=/api/status>/api/status</a>.";
 
 /** Routes that do not belong to a view. */
-const STATUS = { path: "/status", about: "Progress of the index, and the available views" };
+const STATUS = {
+  path: "/status",
+  about: "Progress of the index, the available views, and whether the request's access key is accepted",
+};
 const LIVE = { path: "/live", about: "Server-sent events that announce new blocks and the names of their events" };
 const LABELS = { path: "/labels", about: "The names of `--labels` by address, or by `fleet` and number" };
 const SEARCH = {
@@ -134,12 +141,15 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
   });
   app.setErrorHandler((raised, _request, reply) => sendError(reply, raised));
 
-  app.get(`/api${STATUS.path}`, () => ({
-    status: follower.status,
-    views: viewNames(options),
-    hasArtifacts: options.artifacts !== undefined,
-    isService: serviceRole() !== undefined,
-  }));
+  app.get(`/api${STATUS.path}`, (request, reply) =>
+    reply.header("cache-control", "no-store").send({
+      access: accessOf(options, key, request),
+      status: follower.status,
+      views: viewNames(options),
+      hasArtifacts: options.artifacts !== undefined,
+      isService: serviceRole() !== undefined,
+    }),
+  );
   app.get(`/api${LABELS.path}`, () => ({ labels: Object.fromEntries(options.labels ?? []) }));
   app.get(`/api${LIVE.path}`, (request, reply) => {
     // A HEAD response to the endless stream has to end at once.
@@ -207,13 +217,20 @@ function viewNames(options: ViewOptions): string[] {
   return viewsOf(options).map(({ manifest }) => manifest.name);
 }
 
+function accessOf(options: ExplorerServerOptions, key: string, { headers }: FastifyRequest): Access {
+  if (options.registrar === undefined && options.customerFolder === undefined) return "unneeded";
+  if (headers.authorization === undefined) return "missing";
+  return hasAccessKey(key, headers.authorization) ? "accepted" : "refused";
+}
+
 /** Adds the private data to the context if the request has the access key. */
-function contextFor(options: ExplorerServerOptions, key: string, { headers }: FastifyRequest): ViewContext {
+function contextFor(options: ExplorerServerOptions, key: string, request: FastifyRequest): ViewContext {
   const { registrar, customerFolder: folder } = options;
-  const isAdmitted = hasAccessKey(key, headers.authorization);
+  const isAdmitted = accessOf(options, key, request) === "accepted";
+  const context = contextOf(options);
   return {
-    ...contextOf(options),
-    ...(isAdmitted && { registrar }),
+    ...context,
+    ...(isAdmitted && registrar && { registrar, labels: withNames(context.labels, registrar.fleetLabels) }),
     ...(folder !== undefined && { customer: isAdmitted ? { folder } : {} }),
   };
 }
@@ -272,7 +289,8 @@ async function answer(
     for (const route of view.routes) {
       const inPath = matched(route, method, path);
       if (inPath === undefined) continue;
-      const { labels = new Map() } = options;
+      const text = route.list === undefined ? undefined : queryOf(route, request, { inPath }).text("q");
+      const labels = await labelsFor(context, text);
       const query = queryOf(route, request, { inPath, labels });
       const format = query.text("format");
       if (format !== undefined)
@@ -350,16 +368,21 @@ async function search(options: ExplorerServerOptions, key: string, request: Fast
   if (wanted === "") return [];
   const [context, views] = [contextFor(options, key, request), viewsOf(options)];
   const find = (subject: string): readonly Found[] => views.flatMap((view) => view.search?.(context, subject) ?? []);
-  const named = labelled(options.labels ?? new Map(), wanted, MAXIMUM_FOUND).flatMap(([subject, label]) => {
+  const labels = await labelsFor(context, wanted, []);
+  const named = labelled(labels, wanted, MAXIMUM_NAMED).flatMap(([subject, label]) => {
     const [first] = find(subject);
     const shown = subject.startsWith("0x") ? short(subject) : subject;
     return first === undefined ? [] : { ...first, title: `${label} (${shown})` };
   });
-  const others = [...named, ...find(wanted)];
+  // A number means a block or an index before it means a part of a name.
+  const others = /^\d+$/.test(wanted) ? [...find(wanted), ...named] : [...named, ...find(wanted)];
   const asked = context.registrar === undefined ? [] : views;
   const own = (
     await Promise.all(
-      asked.map(async (view) => (await view.searchPrivately?.(context, wanted, others.length > 0)) ?? []),
+      asked.map(
+        async (view) =>
+          (await view.searchPrivately?.(context, wanted, others.length > 0 && named.length < MAXIMUM_NAMED)) ?? [],
+      ),
     )
   ).flat();
   if (own.length + others.length === 0 && TRANSACTION.accepts(wanted)) {
@@ -369,7 +392,8 @@ async function search(options: ExplorerServerOptions, key: string, request: Fast
     );
     return answers.flatMap((one) => (one.status === "fulfilled" ? (one.value ?? []) : []));
   }
-  return [...own, ...others.filter(({ path }) => !own.some((one) => one.path === path))].slice(0, MAXIMUM_FOUND);
+  const all = [...own, ...others];
+  return all.filter(({ path }, i) => all.findIndex((one) => one.path === path) === i).slice(0, MAXIMUM_FOUND);
 }
 
 /** Serves a static file. Any other path gets `index.html`, whose script selects the page. */

@@ -42,6 +42,12 @@ export function isAtStandstill({ now, status }: { readonly now: number; readonly
   return status.phase === "live" && now - status.blockTime > STANDSTILL_SECONDS;
 }
 
+/**
+ * The standing of a request's access key. `unneeded`: the explorer has no private data. `refused`: the key is not that of
+ * this start.
+ */
+export type Access = "unneeded" | "missing" | "refused" | "accepted";
+
 /** Notification for open pages. */
 export interface News {
   readonly status: IndexStatus;

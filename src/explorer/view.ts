@@ -42,7 +42,7 @@ export interface ViewContext {
   /** The contract addresses of the original deployment, by which devices identify the mesh. */
   readonly first: MeshAddresses;
   readonly decoder: Decoder;
-  /** Display names that the operator has given to accounts and fleets. */
+  /** Display names that the operator has given to accounts and fleets. With the access key, also the registrar's fleets. */
   readonly labels: Labels;
   /** Artifacts of a user's own contracts, if the operator gave their folders. */
   readonly artifacts?: Pick<ArtifactFolders, "read"> | undefined;
@@ -114,6 +114,6 @@ export interface ViewServer {
   search?(context: ViewContext, text: string): readonly Found[];
   /** Results from the node for a hash that no view has found. @param hash `0x` and 64 digits, in lower case */
   searchNode?(context: ViewContext, hash: string): Promise<readonly Found[]>;
-  /** Results from a registrar's data, which come first. @param hasOthers whether other views found something */
+  /** Results from a registrar's data, which come first. @param hasOthers whether other views found something, and left nothing out */
   searchPrivately?(context: ViewContext, text: string, hasOthers: boolean): Promise<readonly Found[]>;
 }

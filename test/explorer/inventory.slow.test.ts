@@ -107,6 +107,10 @@ function answersOf(devices: readonly DeviceReport[]): FleetAnswers {
         if (fits && (!cloned || one.clone) && `${one.serialNumber} ${one.name}`.includes(search)) yield one;
       }
     },
+    fleetNames: () => new Map([[1, "lamps"]]),
+    known: async (indexes) => indexes.flatMap((index) => devices[index] ?? []),
+    search: async ([text = ""], limit) =>
+      devices.filter((one) => /\D/.test(text) && `${one.serialNumber} ${one.name}`.includes(text)).slice(0, limit),
     find: async (text) =>
       found(
         devices.find(({ serialNumber }) => serialNumber === text),
@@ -151,7 +155,7 @@ describe("a registrar's data in the explorer", function () {
   const ask = (path: string, key: string = server.key, at = server): Promise<Response> =>
     fetch(`${at.url}/api${path}`, { headers: { authorization: `Bearer ${key}` } });
   const read = async <T>(path: string, key?: string): Promise<T> => (await (await ask(path, key)).json()) as T;
-  const PRIVATE = ["/inventory", "/inventory/devices", "/inventory/devices/0"];
+  const PRIVATE = ["/inventory", "/inventory/devices", "/inventory/devices/0", "/inventory/names"];
 
   it("does not exist without a registrar's folder", async () => {
     for (const path of PRIVATE) expect((await ask(path, server.key, open)).status, path).to.equal(404);
@@ -236,7 +240,9 @@ describe("a registrar's data in the explorer", function () {
   it("is found by the search, where an ambiguous number is not taken for an index", async () => {
     const paths = async (text: string) => (await read<List<Found>>(`/search?q=${text}`)).items.map(({ path }) => path);
     expect(await paths("SN-0417")).to.deep.equal(["/devices/17"]);
-    expect(await paths("Harbour")).to.deep.equal(["/inventory?q=Harbour"]);
+    expect(await paths("Harbour")).to.deep.equal(["/devices/0"]);
+    expect(await paths("Pier")).to.deep.equal(["/inventory?q=Pier"]);
+    expect(await paths("Lamp"), "more than fit").to.include.members(["/inventory?q=Lamp", "/fleets/1", "/devices/6"]);
     expect((await paths("002"))[0]).to.equal("/inventory?q=002");
   });
 

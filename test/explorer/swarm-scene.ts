@@ -4,7 +4,12 @@ import { toBeHex } from "ethers";
 import { deviceOperator } from "../../src/base/statements/device-operator.js";
 import type { Report } from "../../src/explorer/health-reader.js";
 import { RegistrarAccess } from "../../src/explorer/registrar-access.js";
-import { DEVICE_STATES, type DeviceState, type FleetAnswers } from "../../src/fleet/answers/answers.js";
+import {
+  DEVICE_STATES,
+  type DeviceState,
+  type FleetAnswers,
+  type KnownDevice,
+} from "../../src/fleet/answers/answers.js";
 import { REGISTRAR, accountOf } from "./large-chain.js";
 import { type StagedEvent, StagedMesh } from "./staged.js";
 
@@ -15,6 +20,8 @@ export interface Batch {
 }
 
 export const DISTRICTS = ["harbour", "old town", "airport", "university", "riverside", "market", "hills", "docks"];
+
+const UNLABELLED = { batch: null, serialNumber: null, mac: null, columns: {} };
 
 /** Seven members in office, with the operators' names. Each step adds a block, one second after the previous one. */
 export class Scene extends StagedMesh {
@@ -125,6 +132,11 @@ export class Scene extends StagedMesh {
       for (let index = from; index < to; index++) states[stateOf(index)]++;
       return states;
     };
+    const fleetName = (fleet: number): string => DISTRICTS[fleet - 1] ?? `district ${fleet}`;
+    const knownAt = (index: number): KnownDevice[] =>
+      batches
+        .filter(({ base, count }) => base <= index && index < base + count)
+        .map(({ fleetId: fleet }) => ({ ...UNLABELLED, index, fleet, name: nameOf(index) }));
     return {
       now: this.time,
       warnings: () => [],
@@ -134,7 +146,7 @@ export class Scene extends StagedMesh {
           [...new Set(batches.map(({ fleetId }) => fleetId))].map(async (fleet) => {
             const { base = 0, count = 0 } = batches.find(({ fleetId }) => fleetId === fleet) ?? {};
             const states = await countStates(fleet, { from: base, to: base + count });
-            const named = [{ name: DISTRICTS[fleet - 1] ?? `district ${fleet}`, base, count }];
+            const named = [{ name: fleetName(fleet), base, count }];
             return { fleet, scopes: [], batches: named, devices: count, states, cloned: 0 };
           }),
         ),
@@ -147,11 +159,14 @@ export class Scene extends StagedMesh {
           for (let index = Math.max(from, base); index < base + count; index++) {
             const state = stateOf(index);
             const lastIssued = state === "never-enrolled" || state === "unknown" ? null : issued;
-            const known = { index, fleet: fleet ?? 0, batch: null, serialNumber: null, mac: null, columns: {} };
+            const known = { ...UNLABELLED, index, fleet: fleet ?? 0 };
             yield { ...known, name: nameOf(index), state, certificate: null, lastIssued, lastRefusal: null };
           }
         }
       },
+      fleetNames: () => new Map(batches.map(({ fleetId }) => [fleetId, fleetName(fleetId)])),
+      known: async (indexes) => indexes.flatMap(knownAt),
+      search: () => Promise.reject(new Error("the picture searches for no device")),
       find: () => Promise.reject(new Error("the picture searches for no device")),
       report: () => Promise.reject(new Error("the picture needs no report")),
     };

@@ -5,12 +5,12 @@
 import { computed, signal } from "@preact/signals";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 
-import { keyHeaders } from "./access-key.js";
+import { judgeOfferedKey, keyHeaders } from "./access-key.js";
 import { type ListNames, type ListParameters, useListParameters } from "./list-parameters.js";
 import { memory } from "./navigation.js";
 
 import type { Page } from "../lines.js";
-import type { IndexStatus, News } from "../status.js";
+import type { Access, IndexStatus, News } from "../status.js";
 import { onChange } from "./signal.js";
 
 export class ApiError extends Error {
@@ -37,7 +37,7 @@ export async function ask<T>(path: string, body?: unknown, stop?: AbortSignal): 
     response = await fetch(`/api${path}`, {
       ...(stop === undefined ? {} : { signal: stop }),
       ...(body === undefined
-        ? { headers: keyHeaders() }
+        ? { headers: await keyHeaders() }
         : { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body) }),
     });
   } catch (error) {
@@ -75,6 +75,7 @@ const RECONNECT_MILLISECONDS = 3_000;
 export function listen(): void {
   const source = new EventSource("/api/live");
   source.addEventListener("open", () => {
+    if (serverAway.value !== undefined) sessions.value++;
     serverAway.value = undefined;
     askViews();
   });
@@ -88,6 +89,7 @@ export function listen(): void {
     status.value = news.status;
     const isNew = before?.phase !== news.status.phase || before.resets !== news.status.resets;
     if (isNew) askViews();
+    if (before !== undefined && before.resets !== news.status.resets) sessions.value++;
     blocks.value++;
     if (news.events.length > 0 || isNew) events.value++;
   });
@@ -99,13 +101,28 @@ export const labels = signal<Readonly<Record<string, string>>>({});
 /** Whether the explorer runs as its systemd unit, so that remedies name `swarmkeep-as`. */
 export const isService = signal(false);
 
-function askViews(): void {
+/** The standing of this browser's access key; undefined before the first answer. */
+export const access = signal<Access | undefined>(undefined);
+/** Counter of the occasions after which the explorer may serve another mesh: its restarts, and resets of the chain. */
+export const sessions = signal(0);
+let asked = 0;
+
+/** Asks what this explorer offers to this browser. */
+export function askViews(): void {
+  judgeOfferedKey();
+  const mine = ++asked;
   ask<{ labels: Record<string, string> }>("/labels").then(
     (answer) => (labels.value = answer.labels),
     () => undefined,
   );
-  ask<{ views: string[]; hasArtifacts: boolean; isService: boolean }>("/status").then(
+  ask<{ views: string[]; hasArtifacts: boolean; isService: boolean; access: Access }>("/status").then(
     (answer) => {
+      if (mine !== asked && access.value !== undefined) return;
+      if (access.value !== undefined && access.value !== answer.access) {
+        blocks.value++;
+        events.value++;
+      }
+      access.value = answer.access;
       presentViews.value = new Set(answer.views);
       hasArtifacts.value = answer.hasArtifacts;
       isService.value = answer.isService;

@@ -6,6 +6,7 @@ import { GROUPS } from "../manifest.js";
 import type { IndexStatus } from "../status.js";
 import { isLive, presentViews, serverAway, status } from "./data.js";
 import { capital, count, short, span } from "./format.js";
+import { KeyNotice } from "./key-notice.js";
 import { returnToScroll, usePageLocation } from "./navigation.js";
 import { Empty, Failed, Loading, Time, Marked } from "./parts.js";
 import { type Match, type PageModule, VIEWS, matchPath } from "./registry.js";
@@ -63,6 +64,7 @@ export function Frame(): JSX.Element {
         <Menu current={match} isOpen={isMenuOpen} />
         <main id="main" ref={main} class={isLive.value ? undefined : "unconfirmed"} tabIndex={-1}>
           <StatusBar />
+          <KeyNotice />
           <View match={match} />
         </main>
       </div>

@@ -10,9 +10,10 @@ import type { Json, Remarks } from "../json.js";
 import type { Source } from "../lines.js";
 import type { LinkKind, Sentence } from "../sentence.js";
 import { LATE_SECONDS, isOfSnapshot } from "../wording.js";
-import { type ApiError, ask, isService, labels, presentViews, isLive } from "./data.js";
+import { type ApiError, ask, isService, presentViews, isLive } from "./data.js";
 import { capital, clock, count, short, span, words } from "./format.js";
 import { useHealth, warningIn } from "./health.js";
+import { nameOf } from "./names.js";
 import { now, zone } from "./settings.js";
 
 const PATHS: Readonly<Record<LinkKind, string>> = {
@@ -49,16 +50,21 @@ export function Link({
     <a href={href} class={isHex && label === undefined ? "mono" : undefined} title={isHex ? shown : undefined}>
       {label === value ? shown : (label ?? (isHex ? short(value) : value))}
       {isHex && label !== undefined && label !== value ? null : (
-        <Name of={kind === "fleet" ? `fleet ${value}` : value} />
+        <Name of={kind === "fleet" || kind === "device" ? `${kind} ${value}` : value} />
       )}
     </a>
   );
 }
 
-/** Shows the operator's label for an account or fleet. */
+/** Shows the name of an account, of "fleet 3" or of "device 512", if the reader may know one. */
 export function Name({ of }: { of: string }): JSX.Element | null {
-  const name = labels.value[of.toLowerCase()];
-  return name === undefined ? null : <span class="name"> {name}</span>;
+  const name = nameOf(of);
+  return name === undefined ? null : (
+    <span class="name">
+      {" "}
+      <bdi>{name}</bdi>
+    </span>
+  );
 }
 
 /** Matches a UTC time within a sentence from the API, so that it can be shown in the chosen zone. */
@@ -314,6 +320,7 @@ export function Value({
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return <Link kind="address" value={text} label={text} />;
   if (text.startsWith("0x")) return <code class="break">{text}</code>;
   if (isVerbatim) return <span class="break">{text}</span>;
+  if (name === "fleetId" && text !== "0") return <Link kind="fleet" value={text} />;
   if (TIMES.has(name) && /^\d{9,11}$/.test(text)) return <Time at={Number(text)} />;
   if (name.endsWith("Seconds")) return <span title={`${text} s`}>{span(Number(text))}</span>;
   if (WEI.has(name) && /^\d+$/.test(text)) return <span title={`${text} wei`}>{amount(text)}</span>;

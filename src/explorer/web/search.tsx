@@ -3,11 +3,27 @@ import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 
 import type { Found } from "../found.js";
-import { ask } from "./data.js";
+import { access, ask, presentViews } from "./data.js";
 import { short } from "./format.js";
+import { nameOf } from "./names.js";
 import { go } from "./navigation.js";
 
 const DELAY_MILLISECONDS = 120;
+
+/** Returns a result's title, with the name of its fleet or device. */
+function titleOf({ title, path }: Found): string {
+  if (title.startsWith("0x")) return short(title);
+  const [, page, number] = /^\/(devices|fleets|shards)\/(\d+)(?:\/0|$)/.exec(path) ?? [];
+  const name = page === undefined ? undefined : nameOf(`${page === "devices" ? "device" : "fleet"} ${number}`);
+  return name === undefined || title.includes(name.replace(/…$/, "")) ? title : `${title}: ${name}`;
+}
+
+/** Explains why a name may have found nothing. */
+export function whyNoNames(): string {
+  if (presentViews.value?.has("inventory") !== true || access.value === "accepted") return "";
+  const key = access.value === "refused" ? "a current access key" : "the access key";
+  return ` Names of fleets and devices need ${key}.`;
+}
 
 export function Search(): JSX.Element {
   const [text, setText] = useState("");
@@ -110,7 +126,7 @@ export function Search(): JSX.Element {
       <div id="found" role="listbox" aria-label="Found" class="found" hidden={!shows}>
         {shows && found.length === 0 ? (
           <div role="option" aria-selected="false" aria-disabled="true" class="quiet">
-            No results.
+            No results.{whyNoNames()}
           </div>
         ) : null}
         {shows
@@ -128,7 +144,7 @@ export function Search(): JSX.Element {
                 {entry.title.startsWith(entry.kind) ? null : (
                   <span class="quiet">{entry.kind === "Tenant" ? "Registrar" : entry.kind} </span>
                 )}
-                {entry.title.startsWith("0x") ? short(entry.title) : entry.title}
+                {titleOf(entry)}
               </div>
             ))
           : null}

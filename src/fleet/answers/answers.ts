@@ -196,6 +196,9 @@ export interface IndexRange {
 /** States of devices that have stopped renewing. */
 export const STOPPED: readonly DeviceState[] = ["overdue", "expired"];
 
+/** Number of devices in which `search` finds parts of names, so that it can follow typing in a fleet of any size. */
+export const SEARCHED_DEVICES = 20_000;
+
 export interface FleetAnswers {
   /** The time at which device states are evaluated. */
   readonly now: number;
@@ -223,6 +226,15 @@ export interface FleetAnswers {
    * @throws SwarmkeepError `no-such-device`, `ambiguous-device`
    */
   find(text: string): Promise<KnownDevice>;
+  /** Returns the name of each fleet's first batch, by fleet. Like `known` and `search`, it asks no validator. */
+  fleetNames(): ReadonlyMap<number, string>;
+  /** Returns those of the devices that the registrar's folder has. */
+  known(indexes: readonly number[]): Promise<readonly KnownDevice[]>;
+  /**
+   * Returns at most `limit` devices for each text: first those with the text as their whole serial number, MAC address or
+   * name, and then those of the first `SEARCHED_DEVICES` whose serial number or name contains it. A number has to be whole.
+   */
+  search(texts: readonly string[], limit: number): Promise<readonly KnownDevice[]>;
   /** @throws SwarmkeepError `no-such-device` */
   report(index: number): Promise<DeviceReport>;
 }

@@ -21,6 +21,7 @@ import {
   type KnownDevice,
   type RelatedDevice,
   type Revocation,
+  SEARCHED_DEVICES,
   type ShardStanding,
 } from "./answers.js";
 import { type DeviceFinder, noSuchDevice } from "./device-finder.js";
@@ -237,6 +238,43 @@ export class RegistrarAnswers implements FleetAnswers {
 
   async find(name: string | number): Promise<KnownDevice> {
     return this.#known((await this.#sources.finder.find(name)).index);
+  }
+
+  fleetNames(): ReadonlyMap<number, string> {
+    const names = new Map<number, string>();
+    for (const { fleet, kept } of this.#batches)
+      if (kept !== undefined && !names.has(fleet)) names.set(fleet, kept.name);
+    return names;
+  }
+
+  async known(indexes: readonly number[]): Promise<readonly KnownDevice[]> {
+    return this.#registered([...(await this.#sources.finder.inventory.devicesAt(indexes)).values()]);
+  }
+
+  async search(texts: readonly string[], limit: number): Promise<readonly KnownDevice[]> {
+    const { inventory } = this.#sources.finder;
+    const whole = await inventory.findAll(texts);
+    const searches = texts.map((text, at) => ({
+      part: /^\d*$/.test(folded(text)) ? undefined : folded(text),
+      found: new Map(this.#registered(whole[at]?.map(({ device }) => device) ?? []).map((one) => [one.index, one])),
+    }));
+    const isOpen = ({ part, found }: (typeof searches)[number]): boolean => part !== undefined && found.size < limit;
+    let left = SEARCHED_DEVICES;
+    for await (const device of inventory.devices()) {
+      if (left-- === 0 || !searches.some(isOpen)) break;
+      const labels = `${folded(device.serial ?? null)}\n${folded(device.name ?? null)}`;
+      for (const { part, found } of searches.filter(isOpen))
+        if (labels.includes(String(part))) for (const one of this.#registered([device])) found.set(one.index, one);
+    }
+    return searches.flatMap(({ found }) => [...found.values()].slice(0, limit));
+  }
+
+  /** Leaves out devices whose batch is not on the ledger, since their indexes may belong to others. */
+  #registered(devices: readonly InventoryDevice[]): KnownDevice[] {
+    return devices.flatMap((device) => {
+      const batch = this.#batches.find(({ kept }) => kept?.name === device.batch);
+      return batch === undefined ? [] : known(batch, device.index, device);
+    });
   }
 
   async report(index: number): Promise<DeviceReport> {

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 
 import { useData, useTable } from "../../web/data.js";
 import { count, plural, span } from "../../web/format.js";
-import { Badge, Card, Digest, Facts, Link, Loaded, Time, Title, Marked } from "../../web/parts.js";
+import { Badge, Card, Digest, Facts, Link, Loaded, Name, Time, Title, Marked } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable } from "../../web/table.js";
 import { StateBadge } from "./parts.js";
@@ -27,14 +27,17 @@ const STATE: Column<RecordLine> = {
 };
 const DEVICE: Column<RecordLine> = {
   title: "Device",
-  isNumber: true,
-  width: 0.8,
-  cell: ({ device }) => <a href={`/attestation/${device}`}>{count(device)}</a>,
+  width: 1.1,
+  cell: ({ device }) => (
+    <a href={`/attestation/${device}`}>
+      {count(device)}
+      <Name of={`device ${device}`} />
+    </a>
+  ),
 };
 const FLEET: Column<RecordLine> = {
   title: "Fleet",
-  isNumber: true,
-  width: 0.6,
+  width: 1,
   cell: ({ fleetId }) => (fleetId === undefined ? null : <Link kind="fleet" value={String(fleetId)} />),
 };
 const SINCE: Column<RecordLine> = { title: "Since", width: 1.2, cell: ({ since }) => <Time at={since} /> };
@@ -55,7 +58,7 @@ const RECORDS = [
 ] as const;
 
 const POLICIES: readonly Column<FleetPolicyLine>[] = [
-  { title: "Fleet", isNumber: true, width: 0.6, cell: ({ fleetId }) => <Link kind="fleet" value={String(fleetId)} /> },
+  { title: "Fleet", width: 1, cell: ({ fleetId }) => <Link kind="fleet" value={String(fleetId)} /> },
   {
     title: "Devices attested",
     width: 1.1,
@@ -199,9 +202,12 @@ function One({ index }: { index: string }): JSX.Element {
   const records = useTable<RecordLine>(`/attestation/devices/${encodeURIComponent(index)}`, { freshness: "blocks" });
   return (
     <>
-      <Title kind="Attestation of device">{index}</Title>
+      <Title kind="Attestation of device">
+        {index}
+        <Name of={`device ${index}`} />
+      </Title>
       <p class="lead">
-        <Link kind="device" value={index} label="Certificates, fleet and revocation of this device" />
+        <a href={`/devices/${encodeURIComponent(index)}`}>Certificates, fleet and revocation of this device</a>
       </p>
       <Card title="Records">
         <LongTable

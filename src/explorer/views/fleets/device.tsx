@@ -3,6 +3,7 @@ import type { JSX } from "preact";
 
 import { useData } from "../../web/data.js";
 import { capital, count } from "../../web/format.js";
+import { nameOf } from "../../web/names.js";
 import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Time, Title, Words } from "../../web/parts.js";
 import { ProofBox } from "../../web/proof.js";
 import { Table } from "../../web/table.js";
@@ -12,9 +13,6 @@ import { ordererOf } from "../revocation/orderer.js";
 import { ShardsCard } from "../shards/parts.js";
 import { policyFacts, tenant } from "./parts.js";
 import type { DeviceDetail } from "./view.js";
-
-/** Maximum number of characters of a device's name in the title. */
-const LABEL_LENGTH = 48;
 
 /** Names who ordered a revocation or hold, and the number of its devices. */
 function Ordered({ change }: { change: DeviceDetail["changes"][number] }): JSX.Element {
@@ -32,17 +30,15 @@ function Ordered({ change }: { change: DeviceDetail["changes"][number] }): JSX.E
 export function Device({ index }: { index: string }): JSX.Element {
   const detail = useData<DeviceDetail>(`/devices/${index}`, "blocks");
   const report = useReport(index);
-  const { serialNumber = null, name = null } = report?.value?.device ?? {};
-  const label = serialNumber ?? name;
+  const label = nameOf(`device ${index}`);
   return (
     <>
       <Title kind="Device">
         {index}
-        {label === null ? null : (
+        {label === undefined ? null : (
           <span class="name">
             {" "}
-            <span class="kind">·</span>{" "}
-            <Text of={label.length > LABEL_LENGTH ? `${label.slice(0, LABEL_LENGTH)}…` : label} />
+            <span class="kind">·</span> <Text of={label} />
           </span>
         )}
       </Title>
@@ -62,7 +58,13 @@ export function Device({ index }: { index: string }): JSX.Element {
               {attestation === undefined || (!hasAttestation && report?.value !== undefined) ? null : (
                 <AttestationCard index={device.index} attestation={attestation} />
               )}
-              {report === undefined ? null : <ReportCards report={report} hasAttestation={hasAttestation} />}
+              {report === undefined ? null : (
+                <ReportCards
+                  report={report}
+                  hasAttestation={hasAttestation}
+                  listed={device.revoked ? "revoked" : device.held ? "held" : undefined}
+                />
+              )}
               <Card title="Revocation">
                 {revocation !== undefined ? (
                   <p class="answer bad">

@@ -42,7 +42,7 @@ const GRANTS: readonly Column<GrantLine>[] = [
 ];
 
 const FLEETS: readonly Column<FleetLine>[] = [
-  { title: "Fleet", sort: "", width: 0.6, cell: ({ fleetId }) => <Link kind="fleet" value={String(fleetId)} /> },
+  { title: "Fleet", sort: "", width: 1.3, cell: ({ fleetId }) => <Link kind="fleet" value={String(fleetId)} /> },
   { title: "Registrar", sort: "account", width: 1.2, cell: ({ registrar }) => tenant(registrar) },
   { title: "Devices", sort: "devices", isNumber: true, cell: ({ devices }) => count(devices) },
   { title: "Scopes", width: 2, cell: ({ policy }) => policy.scopes.join(", ") },

@@ -21,7 +21,7 @@ const NOTES: Readonly<Record<Selection, string>> = {
 const PROBLEMS: ReadonlySet<Selection> = new Set(["overdue", "refused", "cloned"]);
 
 const DEVICE: readonly Column<InventoryLine>[] = [
-  { title: "Device", width: 0.6, cell: ({ index }) => <Link kind="device" value={String(index)} /> },
+  { title: "Device", width: 0.6, cell: ({ index }) => <a href={`/devices/${index}`}>{index}</a> },
   { title: "Serial number", width: 1.2, cell: ({ serialNumber }) => <Text of={serialNumber} isCut /> },
   { title: "Name", width: 1.6, cell: ({ name }) => <Text of={name} isCut /> },
 ];
@@ -30,7 +30,7 @@ const STATE: Column<InventoryLine> = { title: "State", width: 1.15, cell: (devic
 const COLUMNS: readonly Column<InventoryLine>[] = [
   ...DEVICE,
   { title: "MAC address", width: 1.35, cell: ({ mac }) => (mac === null ? null : <code>{mac}</code>) },
-  { title: "Fleet", width: 0.5, cell: ({ fleet }) => <Link kind="fleet" value={String(fleet)} /> },
+  { title: "Fleet", width: 0.9, cell: ({ fleet }) => <Link kind="fleet" value={String(fleet)} /> },
   STATE,
   {
     title: "Certificate ends",

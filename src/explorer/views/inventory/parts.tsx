@@ -4,11 +4,11 @@ import type { JSX } from "preact";
 import type { CertificateEntry, CloneWarning, DeviceStatus, RefusalEntry } from "../../../fleet/answers/answers.js";
 import { type Loaded as Answer, presentViews, useData } from "../../web/data.js";
 import { capital, plural } from "../../web/format.js";
+import { mayReadInventory } from "../../web/names.js";
 import { Badge, Card, Countdown, Facts, Folded, Loaded, Time, Marked } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import { type Column, Table } from "../../web/table.js";
 import { type Basis, type Inventory, type InventoryDetail, TONES } from "./view.js";
-import { keyHeaders } from "../../web/access-key.js";
 
 /** Number of certificates that are shown without unfolding. */
 const NEWEST = 5;
@@ -145,13 +145,16 @@ export function useReport(index: string): Answer<InventoryDetail> | undefined {
 /**
  * Shows the registrar's private report on a device.
  * @param hasAttestation whether the page shows the device's attestation from its records
+ * @param listed the device's state on the revocation list, as the rest of the page shows it; the report may be older
  */
 export function ReportCards({
   report,
   hasAttestation,
+  listed,
 }: {
   report: Answer<InventoryDetail>;
   hasAttestation: boolean;
+  listed: "revoked" | "held" | undefined;
 }): JSX.Element {
   return (
     <Loaded of={report.error === undefined ? report : { ...report, value: undefined }} what="the registrar's data">
@@ -173,7 +176,7 @@ export function ReportCards({
             >
               <Facts
                 list={[
-                  ["State", <State device={device} />],
+                  ["State", <State device={{ ...device, state: listed ?? detail.stateIfUnlisted }} />],
                   device.clone !== undefined && ["Warning", <Clone clone={device.clone} />],
                   certificate !== null && [
                     "End of its last certificate",
@@ -237,16 +240,11 @@ export function ReportCards({
 
 const hasInventory = (): boolean => presentViews.value?.has("inventory") === true;
 
-/** Whether the explorer has a registrar's data, and this browser an access key. */
-export function mayReadInventory(): boolean {
-  return hasInventory() && "authorization" in keyHeaders();
-}
-
 /** Returns the number of the registrar's overdue devices, if it is known, with a note for a tile. */
 export function useOverdue(): { readonly devices?: number; readonly note: string } {
-  const { value, error } = useData<Inventory>(mayReadInventory() ? "/inventory" : undefined, "blocks");
+  const { value, error } = useData<Inventory>(mayReadInventory.value ? "/inventory" : undefined, "blocks");
   if (!hasInventory()) return { note: "private: needs a registrar's inventory" };
-  if (!mayReadInventory()) return { note: "private: needs the inventory's access key" };
+  if (!mayReadInventory.value) return { note: "private: needs the inventory's access key" };
   const devices = error === undefined ? value?.counts.overdue : undefined;
   return typeof devices === "number" ? { devices, note: "stopped renewing" } : { note: "see the inventory" };
 }

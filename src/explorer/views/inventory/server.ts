@@ -5,11 +5,20 @@
 import { BoundedMap } from "../../../base/collections/bounded-map.js";
 import { HttpError } from "../../../base/net/error-body.js";
 import { SwarmkeepError } from "../../../base/statements/errors.js";
-import { type DeviceFilter, type FleetAnswers, type KnownDevice, STOPPED } from "../../../fleet/answers/answers.js";
+import {
+  type DeviceFilter,
+  type DeviceReport,
+  type DeviceState,
+  type FleetAnswers,
+  type KnownDevice,
+  STOPPED,
+} from "../../../fleet/answers/answers.js";
+import { stateOf } from "../../../fleet/answers/device-state.js";
 import { shownText } from "../../decoding.js";
 import type { Found } from "../../found.js";
 import type { Page } from "../../lines.js";
-import { DEVICE, MAXIMUM_LIMIT, anyText, oneOf, wholeNumber } from "../../parameters.js";
+import { DEVICE, MAXIMUM_LIMIT, anyText, matching, oneOf, wholeNumber } from "../../parameters.js";
+import { namesOf } from "../../private-names.js";
 import { type Query, notFound } from "../../query.js";
 import type { ViewContext, ViewServer } from "../../view.js";
 import { type FoldedCluster, PART_PARAMETERS, foldedClusters } from "../swarm/folding.js";
@@ -20,6 +29,8 @@ import {
   type Inventory,
   type InventoryDetail,
   type InventoryLine,
+  NAMES_AT_ONCE,
+  type Names,
   SELECTIONS,
   type Selection,
   manifest,
@@ -119,6 +130,12 @@ async function pageOf(answers: FleetAnswers, query: Query): Promise<Page<Invento
   return { items };
 }
 
+function stateIfUnlisted({ state, certificate }: DeviceReport, answers: FleetAnswers): DeviceState {
+  if (!ON_LEDGER.has(state)) return state;
+  // After a warning, the validators may not have reported the certificate.
+  return stateOf(undefined, certificate ?? (answers.warnings().length > 0 ? undefined : null), answers.now);
+}
+
 const isCode = (error: unknown, code: string): boolean => error instanceof SwarmkeepError && error.code === code;
 
 function foundOf({ index, serialNumber, name }: KnownDevice): Found {
@@ -135,6 +152,21 @@ export const view: ViewServer = {
       about:
         "Numbers of the registrar's devices by state and fleet. Private: needs the explorer's key as a bearer token",
       answer: (context) => answered(context, keptInventory),
+    },
+    {
+      path: "/inventory/names",
+      about: "The names of the registrar's fleets, and of some of its devices. Private",
+      parameters: {
+        devices: matching("indexes of the devices", {
+          wanted: `at most ${NAMES_AT_ONCE} whole numbers, separated by commas`,
+          pattern: new RegExp(`^\\d{1,13}(,\\d{1,13}){0,${NAMES_AT_ONCE - 1}}$`),
+        }),
+      },
+      answer: (context, query) =>
+        answered(context, async (answers): Promise<Names> => {
+          const indexes = query.text("devices")?.split(",").map(Number) ?? [];
+          return { labels: Object.fromEntries(await namesOf(answers, indexes)) };
+        }),
     },
     {
       path: "/inventory/swarm",
@@ -168,7 +200,7 @@ export const view: ViewServer = {
           const device = await answers.report(index).catch((error: unknown) => {
             throw isCode(error, "no-such-device") ? notFound(`device ${index} of this registrar`) : error;
           });
-          return { device, ...basisOf(answers) };
+          return { device, stateIfUnlisted: stateIfUnlisted(device, answers), ...basisOf(answers) };
         }),
     },
   ],

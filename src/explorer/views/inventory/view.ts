@@ -54,4 +54,14 @@ export type InventoryLine = DeviceStatus;
 
 export interface InventoryDetail extends Basis {
   readonly device: DeviceReport;
+  /** The state that the device's certificates alone give it, which applies unless it is revoked or held. */
+  readonly stateIfUnlisted: DeviceState;
+}
+
+/** Maximum number of devices in a request for names: with 13 digits each, they fit into a parameter. */
+export const NAMES_AT_ONCE = 20;
+
+export interface Names {
+  /** Names by "fleet 3" and "device 512". Others than the registrar's are left out. */
+  readonly labels: Readonly<Record<string, string>>;
 }

@@ -1,8 +1,10 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useData, useTable } from "../../web/data.js";
+import type { Found } from "../../found.js";
+import { ask, useData, useTable } from "../../web/data.js";
 import { capital, count, plural, span } from "../../web/format.js";
+import { mayReadInventory } from "../../web/names.js";
 import {
   Badge,
   Card,
@@ -19,6 +21,7 @@ import {
   Words,
 } from "../../web/parts.js";
 import { ProofBox } from "../../web/proof.js";
+import { whyNoNames } from "../../web/search.js";
 import { now } from "../../web/settings.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable } from "../../web/table.js";
@@ -206,34 +209,61 @@ function Summary({
   );
 }
 
+/** Returns the index of the only device that a text means, or else says why there is none. */
+async function deviceMeant(text: string): Promise<number | string> {
+  if (/^(0|[1-9]\d{0,12})$/.test(text)) return Number(text);
+  const { items } = await ask<{ items: Found[] }>(`/search?q=${encodeURIComponent(text)}`);
+  const devices = items.filter(({ kind }) => kind === "Device");
+  // The search puts a device whose whole name is the text first, as "Device 7: name".
+  const [first] = devices;
+  if (first === undefined) return `No device is known by this name.${whyNoNames()}`;
+  if (devices.length === 1 || first.title.startsWith("Device ")) return Number(first.path.split("/").at(-1));
+  return `Give one of these devices: ${devices.map(({ title }) => title).join(", ")}.`;
+}
+
 function Proofs(): JSX.Element {
   const [text, setText] = useState("");
-  const [index, setIndex] = useState<number>();
+  const [answer, setAnswer] = useState<{ readonly text: string; readonly meant: number | string }>();
+  const meant = answer?.text === text ? answer.meant : undefined;
   return (
     <Card title="Proof for a device">
       <form
         class="row"
         onSubmit={(event) => {
           event.preventDefault();
-          if (/^\d{1,13}$/.test(text.trim())) setIndex(Number(text.trim()));
+          void deviceMeant(text.trim())
+            .catch((error: unknown) => `${capital((error as Error).message)}.`)
+            .then((found) => setAnswer({ text, meant: found }));
         }}
       >
-        <label for="index">Index of the device</label>
+        <label for="index">{mayReadInventory.value ? "Index or name of the device" : "Index of the device"}</label>
         <input
           id="index"
-          inputMode="numeric"
-          pattern="[0-9]{1,13}"
-          maxLength={13}
+          maxLength={200}
           required
+          spellcheck={false}
+          autocomplete="off"
           value={text}
           onInput={(event) => {
             setText(event.currentTarget.value);
-            setIndex(undefined);
+            setAnswer(undefined);
           }}
         />
         <button type="submit">Create the proof</button>
       </form>
-      {index === undefined ? null : <ProofBox key={index} index={index} />}
+      {typeof meant === "string" && (
+        <p class="failed break" role="alert">
+          {meant}
+        </p>
+      )}
+      {typeof meant === "number" && (
+        <>
+          <h3>
+            <Link kind="device" value={String(meant)} label={`Device ${meant}`} />
+          </h3>
+          <ProofBox key={meant} index={meant} />
+        </>
+      )}
     </Card>
   );
 }

@@ -168,7 +168,8 @@ export const view: ViewServer = {
     },
     {
       path: "/revocation/changes",
-      about: "Revocations, holds and releases. A number in `q` finds the changes of that device",
+      about:
+        "Revocations, holds and releases. A number in `q` finds the changes of that device, and so does its name with the access key",
       list: { sorts: { devices: "devices" }, filters: ["account", "fleet"] },
       answer: ({ database }, query): Page<ChangeLine> =>
         readPage<ChangeRow, ChangeLine>(database, query, {

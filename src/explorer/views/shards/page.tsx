@@ -9,7 +9,7 @@ import type { PageProps } from "../../web/registry.js";
 import { now } from "../../web/settings.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
 import { jointFacts } from "./joint-facts.js";
-import { MEANINGS, MapLink, Status, Subject, Term, VersionLink, inForce, nameOf, pathOf, sharing } from "./parts.js";
+import { MEANINGS, MapLink, Status, Subject, SubjectLink, Term, VersionLink, inForce, sharing } from "./parts.js";
 import {
   type HolderLine,
   type LimitLine,
@@ -50,7 +50,7 @@ const MAPS: readonly Column<Schedule>[] = [
   {
     title: "Shards of",
     width: 1.4,
-    cell: (schedule) => <Link kind="shards" value={pathOf(schedule)} label={nameOf(schedule)} />,
+    cell: (schedule) => <SubjectLink of={schedule} />,
   },
   {
     title: "In force",

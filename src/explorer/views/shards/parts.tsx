@@ -4,7 +4,7 @@ import type { ComponentChildren, JSX } from "preact";
 import type { MapStatus } from "../../../shards/ledger/shard-map-state.js";
 import { presentViews, useData } from "../../web/data.js";
 import { count, plural, span } from "../../web/format.js";
-import { Badge, Card, Countdown, Empty, Facts, From, Link, Loaded, Time } from "../../web/parts.js";
+import { Badge, Card, Countdown, Empty, Facts, From, Link, Loaded, Name, Time } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import { jointFacts } from "./joint-facts.js";
 import { type Schedule, type ShardsOf, type Turn, type VersionLine, type Whose, isOver } from "./view.js";
@@ -29,14 +29,25 @@ export function Status({ status }: { status: MapStatus }): JSX.Element {
   return <Badge tone={TONES[status]}>{status}</Badge>;
 }
 
-export const pathOf = ({ fleetId, subject }: Whose): string => `${fleetId}/${subject}`;
+const pathOf = ({ fleetId, subject }: Whose): string => `${fleetId}/${subject}`;
 
 const deviceOf = ({ subject }: Whose): string => String(BigInt(subject) - 1n);
 
-/** Formats "fleet 1", "device 7 of fleet 1". */
-export function nameOf(whose: Whose): string {
-  const fleet = `fleet ${whose.fleetId}`;
-  return whose.subject === "0" ? fleet : `device ${count(deviceOf(whose))} of ${fleet}`;
+/** Links to a shard map as "fleet 1" or "device 7 of fleet 1", with their names. */
+export function SubjectLink({ of: whose }: { of: Whose }): JSX.Element {
+  const device = deviceOf(whose);
+  return (
+    <a href={`/shards/${pathOf(whose)}`}>
+      {whose.subject !== "0" && (
+        <>
+          device {count(device)}
+          <Name of={`device ${device}`} /> of{" "}
+        </>
+      )}
+      fleet {whose.fleetId}
+      <Name of={`fleet ${whose.fleetId}`} />
+    </a>
+  );
 }
 
 /** Shows whose shard map this is ("fleet 1", "device 7 of fleet 1"), with links. */

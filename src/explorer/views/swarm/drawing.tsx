@@ -4,6 +4,7 @@ import { useMemo } from "preact/hooks";
 
 import { labels } from "../../web/data.js";
 import { plural } from "../../web/format.js";
+import { nameOf } from "../../web/names.js";
 import type { Health } from "../overview/view.js";
 import { ClusterPicture } from "./cluster.js";
 import { CommitteePicture, type CommitteeProps } from "./committee.js";
@@ -34,10 +35,7 @@ export function Drawing({ width, swarm, known, overview, health }: DrawingProps)
   const committee = committeeOf(
     health,
     swarm,
-    (account, device) =>
-      names[account] ??
-      (device &&
-        knownOf({ fleetId: device.cluster, unit: 1 })?.cells.find(({ index }) => index === device.index)?.name),
+    (account, device) => names[account] ?? (device && nameOf(`device ${device.index}`)),
   );
   const sizes = swarm.clusters.map(({ cells }) => cells.length);
   const combs = useMemo(() => sizes.map(combOf), [sizes.join()]);

@@ -5,9 +5,9 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { presentViews, useData, withQuery } from "../../web/data.js";
 import { count, plural } from "../../web/format.js";
 import { useHealth } from "../../web/health.js";
+import { mayReadInventory } from "../../web/names.js";
 import { usePageLocation } from "../../web/navigation.js";
 import { Failed, Loading, Marked } from "../../web/parts.js";
-import { mayReadInventory } from "../inventory/parts.js";
 import { Sign, signOf } from "../overview/parts.js";
 import type { Overview } from "../overview/view.js";
 import { Drawing } from "./drawing.js";
@@ -24,9 +24,9 @@ export function SwarmPicture({ overview }: { overview: Overview | undefined }): 
   const block = useOpenedBlock();
   // The registrar's data comes separately, so that slow validators cannot delay a revocation in the picture.
   const loaded = useData<Swarm>(withQuery("/swarm", block));
-  const own = useData<KnownSwarm>(mayReadInventory() ? withQuery("/inventory/swarm", block) : undefined, "blocks");
+  const own = useData<KnownSwarm>(mayReadInventory.value ? withQuery("/inventory/swarm", block) : undefined, "blocks");
   const known = own.error === undefined ? own.value : undefined;
-  const isLedgerOnly = presentViews.value !== undefined && (!mayReadInventory() || own.error !== undefined);
+  const isLedgerOnly = presentViews.value !== undefined && (!mayReadInventory.value || own.error !== undefined);
   // The previous drawing stays while a block opens, so that the page does not jump.
   const last = useRef<Swarm>(undefined);
   const swarm = (last.current = loaded.value ?? (loaded.error === undefined ? last.current : undefined));
