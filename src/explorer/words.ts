@@ -308,7 +308,7 @@ const EVENTS: Readonly<Record<string, Tell>> = {
   CheckpointPosted: (args) => say`Checkpoint ${text(args["number"])} was posted`,
   MapRotated: (args) => {
     const terms = (args["terms"] ?? {}) as Args;
-    return say`${shards(args, terms)} is valid from ${utc(terms["validFrom"])} until ${utc(terms["validUntil"])}: ${sharing(args, terms)}`;
+    return say`${shards(args, terms)} was published for the time from ${utc(terms["validFrom"])} until ${utc(terms["validUntil"])}: ${sharing(args, terms)}`;
   },
   MapShortened: (args) =>
     say`${shards(args)} was shortened: it ends at ${utc(args["validUntil"])}, with a grace period of ${text(args["graceSeconds"])} s`,

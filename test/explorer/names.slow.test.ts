@@ -185,13 +185,13 @@ describe("a registrar's names in the explorer", function () {
       expect(await page.innerText("main")).not.to.match(PRIVATE);
       await open("/shards", server.key);
       for (const [path, text] of [
-        ["/shards", "device 1 twin of fleet 1 lamps"],
-        ["/fleets", "1 lamps"],
-        ["/fleets/1", "Fleet 1 lamps"],
-        ["/attestation", "0 Pumpe Süd"],
-        ["/attestation/0", "Attestation of device 0 Pumpe Süd"],
-        ["/events", "evice 0 Pumpe Süd"],
-        ["/revocation", "device 0 Pumpe Süd"],
+        ["/shards", "device 1 (twin) of fleet 1 (lamps)"],
+        ["/fleets", "1 (lamps)"],
+        ["/fleets/1", "Fleet 1 (lamps)"],
+        ["/attestation", "0 (Pumpe Süd)"],
+        ["/attestation/0", "Attestation of device 0 (Pumpe Süd)"],
+        ["/events", "holds device 0 (Pumpe Süd)"],
+        ["/revocation", "device 0 (Pumpe Süd)"],
       ] as const) {
         await open(path);
         await shows(text);
@@ -208,8 +208,8 @@ describe("a registrar's names in the explorer", function () {
     it("select the device of a proof", async () => {
       await open("/revocation", server.key);
       for (const [text, shown] of [
-        ["pumpe", "Device 0 Pumpe Süd"],
-        ["twin", "Give one of these devices: twin (device 1), twin (device 2)."],
+        ["pumpe", "Device 0 (Pumpe Süd)"],
+        ["twin", "Give the index of one of these: twin (device 1), twin (device 2)."],
         ["nobody", "No device is known by this name."],
       ] as const) {
         await page.fill("#index", text);
@@ -231,9 +231,7 @@ describe("a registrar's names in the explorer", function () {
     it("stay after a link with an old key, which says so", async () => {
       await open("/fleets", server.key);
       await open("/devices/0", "an-old-key");
-      await shows(
-        "This link's access key is not from the explorer's present start. The browser keeps its current key.",
-      );
+      await shows("This link's access key is old. The browser keeps its current key.");
       await shows("Device 0 · Pumpe Süd");
       await page.reload();
       await shows("Device 0 · Pumpe Süd");
@@ -245,7 +243,7 @@ describe("a registrar's names in the explorer", function () {
       await shows("Device 0 · Pumpe Süd");
       await server.close();
       server = await stage.serve(PAGES, { registrar, port });
-      await shows("This browser's access key is not from the explorer's present start. Names, certificates");
+      await shows("This browser's access key is old. Names, certificates");
       await until(page, `!${PRIVATE}.test(document.body.innerText)`);
       expect(await accessProblems(page)).to.deep.equal([]);
       await page.fill("#search", "pumpe");

@@ -17,12 +17,10 @@ export function KeyNotice(): JSX.Element | null {
   return (
     <div class={hasGoodKey ? "status note key" : "status warning key"} role="status" data-key="old">
       <span>
-        <strong>
-          {isLinkOld.value ? "This link's" : "This browser's"} access key is not from the explorer's present start.
-        </strong>{" "}
+        <strong>{isLinkOld.value ? "This link's" : "This browser's"} access key is old.</strong>{" "}
         {hasGoodKey
-          ? "The browser keeps its current key. If the mesh is new too, the link may lead to something else than it did."
-          : "Names, certificates and other private data are hidden. Open a link that was printed since that start."}
+          ? "The browser keeps its current key. If the mesh was replaced too, this page may differ from the one that was linked."
+          : "Names, certificates and other private data are hidden. The key changes when the explorer starts: open a link that was printed since then."}
       </span>
       <button type="button" class="small" onClick={dismiss}>
         Dismiss

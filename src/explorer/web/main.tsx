@@ -14,8 +14,8 @@ addEventListener("hashchange", () => {
   if (takeKey()) askViews();
 });
 // A link in one tab gives its key to all others.
-addEventListener("storage", ({ key }) => {
-  if (key === KEY_NAME) askViews();
+addEventListener("storage", (event) => {
+  if ((event as StorageEvent).key === KEY_NAME) askViews();
 });
 addEventListener("click", followLinks);
 listen();

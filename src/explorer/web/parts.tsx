@@ -59,12 +59,10 @@ export function Link({
 /** Shows the name of an account, of "fleet 3" or of "device 512", if the reader may know one. */
 export function Name({ of }: { of: string }): JSX.Element | null {
   const name = nameOf(of);
-  return name === undefined ? null : (
-    <span class="name">
-      {" "}
-      <bdi>{name}</bdi>
-    </span>
-  );
+  if (name === undefined) return null;
+  const shown = <bdi class="name">{name}</bdi>;
+  // Without parentheses, "3 lamps" would read as a quantity.
+  return of.startsWith("0x") ? <> {shown}</> : <> ({shown})</>;
 }
 
 /** Matches a UTC time within a sentence from the API, so that it can be shown in the chosen zone. */

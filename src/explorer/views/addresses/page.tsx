@@ -60,7 +60,7 @@ function One({ address, state }: { address: string; state: Data<AddressState> })
                 project && ["Contract", <ProjectSource contract={project} />],
                 ["Balance", ether(balance)],
                 [codeLength === 0 ? "Transactions sent" : "Nonce", count(nonce)],
-                ["Code", codeLength === 0 ? "none (an account)" : `${count(codeLength)} bytes`],
+                ["Code", codeLength === 0 ? "none (an account)" : plural(codeLength, "byte")],
               ]}
             />
           )}

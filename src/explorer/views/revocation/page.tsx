@@ -218,7 +218,7 @@ async function deviceMeant(text: string): Promise<number | string> {
   const [first] = devices;
   if (first === undefined) return `No device is known by this name.${whyNoNames()}`;
   if (devices.length === 1 || first.title.startsWith("Device ")) return Number(first.path.split("/").at(-1));
-  return `Give one of these devices: ${devices.map(({ title }) => title).join(", ")}.`;
+  return `Give the index of one of these: ${devices.map(({ title }) => title).join(", ")}.`;
 }
 
 function Proofs(): JSX.Element {

@@ -82,7 +82,8 @@ const MAPS: readonly Column<Schedule>[] = [
     title: "Shares",
     width: 1.4,
     cell: ({ current, latest }) => {
-      const { threshold, shards, replicas, joint } = current ?? latest;
+      const { threshold, shards, replicas, joint, status } = current ?? latest;
+      if (isOver({ status })) return <span class="quiet">none</span>;
       if (joint !== undefined) return shards === 0 ? "joint" : `joint, ${threshold} of ${shards} signers`;
       return `${threshold} of ${shards}, ${plural(replicas, "copy", "copies")}`;
     },
