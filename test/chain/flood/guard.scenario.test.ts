@@ -1,4 +1,5 @@
 /** The limit for floods with a real geth. The test takes the place of CometBFT. */
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import { expect } from "chai";
@@ -18,8 +19,10 @@ import { TransactionSender } from "../../../src/ledger/sender.js";
 import { deployContracts } from "../../../src/operator/mesh/deployment.js";
 import { MAXIMUM_FEE, MAXIMUM_GAS } from "../../../src/ledger/transaction-cost.js";
 import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.js";
+import { APPLICATION } from "../../docs/guides/pages.js";
 import { eventually } from "../../e2e/waiting.js";
 import { failure } from "../../ledger/support/failure.js";
+import { COUNTER, configWith, createProject, hardhatIn } from "../../local/hardhat-project.js";
 import { IS_LONG_RUN } from "../../long-run.js";
 import { FLOODS, type FloodOptions, type FloodResult, flood } from "../flood-load.js";
 import { type Consortium, FOUNDER, consortium, skipWithout } from "../sites.js";
@@ -185,5 +188,22 @@ describe("a ledger node in a flood", function () {
     expect(await tipAfter(report, report)).to.equal(FLOOD_TIP_WEI);
     expect(guard.measured).to.equal(undefined);
     expect(await tipAfter()).to.equal(LOWEST_TIP_WEI);
+  });
+
+  it("refuses Ignition's own tip at the high price, and takes that of the manual", async () => {
+    const [, tip] = /`(ignition: \{.*?\})`/.exec(await readFile(APPLICATION.page, "utf8")) ?? [];
+    const http = `type: "http", url: "${rpc}", accounts: ["${FOUNDER.privateKey}"]`;
+    const project = await createProject({ ...COUNTER, ...configWith(`plain: { ${http} }, high: { ${http}, ${tip} }`) });
+    const deployOn = (network: string): Promise<string> =>
+      hardhatIn(project, `ignition deploy ignition/modules/Counter.js --network ${network}`, {
+        HARDHAT_IGNITION_CONFIRM_DEPLOYMENT: "y",
+      });
+    const report = { flood: { isPriced: true } };
+    guard.hear(world.chain.roster, [report, report]);
+    await sender.send(call);
+    await sender.send(call);
+    expect(await deployOn("plain").catch(String)).to.contain(`minimum needed ${FLOOD_TIP_WEI}`);
+    await hardhatIn(project, `ignition wipe chain-${endpoint.chainId} Counter#Counter`);
+    expect(await deployOn("high")).to.contain("Executed Counter#Counter.add");
   });
 });

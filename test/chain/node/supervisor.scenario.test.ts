@@ -1,4 +1,4 @@
-/** Four nodes with real engines and without a mesh. Their supervisors share this process. */
+/** Four nodes with real engines and without validators. Their supervisors share this process. */
 import { rm } from "node:fs/promises";
 
 import { expect } from "chai";
@@ -9,6 +9,7 @@ import { type RunOptions, runNode } from "../../../src/chain/node/supervisor.js"
 import { approveReplacement, chainStatus } from "../../../src/chain/operation.js";
 import { removeScratchFolders } from "../../base/runtime/scratch.js";
 import { eventually } from "../../e2e/waiting.js";
+import { deployApplication } from "../application.js";
 import { type Consortium, FOUNDER, type Site, consortium, rpc, skipWithout } from "../sites.js";
 
 describe("a consortium's ledger", function () {
@@ -75,6 +76,7 @@ describe("a consortium's ledger", function () {
   before(async function () {
     skipWithout(this, "geth", "cometbft");
     world = await consortium();
+    for (const site of world.sites.slice(0, 4)) start(site, { retainedBlocks: 20 });
   });
   afterEach(function () {
     if (this.currentTest?.state === "failed") for (const line of lines) console.log(JSON.stringify(line));
@@ -84,9 +86,18 @@ describe("a consortium's ledger", function () {
     await removeScratchFolders();
   });
 
+  it("takes an application from Ignition, as the manual says", async () => {
+    await voting("abcd");
+    await transact(world.sites[0]);
+    await deployApplication(world, world.sites[1]);
+  });
+
   it("prunes, and survives a lost disk, a crash, a repair, a replacement, and two lost disks", async () => {
     const [a, b, c, d, e] = world.sites;
-    for (const site of [a, b, c, d]) start(site, { retainedBlocks: 20 });
+    await voting("abcd");
+    nonce = await eventually("the founder's nonce", async () =>
+      Number(await rpc(a, "eth_getTransactionCount", FOUNDER.address, "latest")),
+    );
     await transact(d);
     await until("pruning", async () => (await nodes()).every(({ oldest = 0 }) => oldest > 1));
 

@@ -8,6 +8,7 @@ import { removeScratchFolders, scratchFolder } from "../../base/runtime/scratch.
 import { type ByHand, follow } from "./follow.js";
 import {
   AFTER_A_THEFT,
+  APPLICATION,
   ATTESTATION,
   ATTESTED_CUSTODY,
   DISTRICTS,
@@ -38,6 +39,7 @@ const PAGES = [
   IN_PRODUCTION,
   AFTER_A_THEFT,
   DISTRICTS,
+  APPLICATION.page,
 ];
 /** test/docs/pages.medium.test.ts gives the commands of these to the program's parser. */
 const MOST_BLOCKS_NOT_RUN = 4;

@@ -55,3 +55,6 @@ export const ON_STORED_UP = { page: "docs/operate/upgrade.md", section: "The mes
 
 /** Followed on the mesh of `up` by test/e2e/attested-custody.scenario.test.ts. */
 export const WATCHING_A_REPAIR = "docs/options/watch-a-repair.md";
+
+/** Followed on a ledger of four nodes by test/chain/node/supervisor.scenario.test.ts. */
+export const APPLICATION = { page: "docs/options/consortium.md", section: "Deploy an application" } as const;
