@@ -5,7 +5,7 @@
 import * as v from "../base/encoding/schema.js";
 import { DOCUMENT_SUBJECTS, type RootDeadline } from "../ca/core/roots/document-deadlines.js";
 import { pause, untilAborted } from "../base/runtime/clock.js";
-import { type Condition, conditionIn, conditionOf, isOfHandover } from "../committee/core/condition.js";
+import { type Condition, conditionIn, conditionOf, isOfHandover, isWell } from "../committee/core/condition.js";
 import { type NodeCount, nodeCountItems, readNodeCount } from "../committee/core/margin.js";
 import { fetched } from "./requests/fetched.js";
 import { type ServedEnd, parseServedEnd } from "../ca/core/served-end.js";
@@ -30,8 +30,8 @@ export interface Report {
   readonly awaySince?: number;
   /** Set if the validator was asked at its registered endpoint, which devices use, and not at a side port. */
   readonly isRegistered?: true;
-  /** Whether the validator has only just started waiting for a handover, which does not warrant an alert. */
-  readonly isPassing?: boolean;
+  /** Start of a wait that a handover can explain, seconds since 1970. Removed once the wait has lasted too long. */
+  readonly passingSince?: number;
   /** The state that the validator reports. */
   readonly condition?: Condition | undefined;
   /** The votes on a consortium's ledger, as this validator sees them. */
@@ -47,6 +47,8 @@ type Fields = Readonly<Record<string, unknown>>;
 const MAXIMUM_BYTES = 65_536;
 const MAXIMUM_WARNINGS = 4;
 const MAXIMUM_WARNING_LENGTH = 400;
+/** Time for which members may wait after a handover before that counts as a problem. */
+const PASSING_SECONDS = 15;
 const NONE: IssuerState = { deadlines: [], warnings: [] };
 
 const isSentence = (value: unknown): value is string =>
@@ -100,12 +102,17 @@ function reportIn(address: string, health: Fields): Report {
  * Completes a report from the validator's previous one: since when it is unreachable, and whether its wait for a
  * handover has just begun.
  */
-function following(before: Report | undefined, report: Report): Report {
+function following(before: Report | undefined, report: Report, now: number): Report {
   if (report.awaySince !== undefined) {
     const { awaySince = report.awaySince, servedEnd } = before ?? {};
     return { ...report, awaySince, ...(servedEnd && { servedEnd }) };
   }
-  return { ...report, isPassing: isOfHandover(report.condition) && !isOfHandover(before?.condition) };
+  // Members miss their quorum while the others wait.
+  if (!isOfHandover(report.condition) && report.condition?.cause !== "quorum") return report;
+  // A validator that returns from an outage is not up before it signs.
+  const wasWell = before === undefined || (before.condition !== undefined && isWell(before.condition));
+  const passingSince = wasWell ? now : before.passingSince;
+  return passingSince !== undefined && now - passingSince < PASSING_SECONDS ? { ...report, passingSince } : report;
 }
 
 export class HealthReader {
@@ -167,24 +174,23 @@ export class HealthReader {
 
   async #readMembers(): Promise<void> {
     const before = new Map(this.#ofMembers.map((report) => [report.account, report]));
-    const reports = (await this.#askMembers?.(this.#now())) ?? [];
-    this.#ofMembers = reports.map((report) => following(before.get(report.account), report));
+    const now = this.#now();
+    const reports = (await this.#askMembers?.(now)) ?? [];
+    this.#ofMembers = reports.map((report) => following(before.get(report.account), report, now));
   }
 
   async #ask(address: string): Promise<IssuerState[]> {
+    const now = this.#now();
     try {
       // A validator that may not sign gives its reason with status 503.
       const body = await fetched(`${address}/health`, MAXIMUM_BYTES, this.#stop.signal, [503]);
       const health = v.readJson(v.anyObject, body, v.unexpected(address));
-      this.#reports.set(address, following(this.#reports.get(address), reportIn(address, health)));
+      this.#reports.set(address, following(this.#reports.get(address), reportIn(address, health), now));
       this.#onNames?.(namesIn(health));
       return [stateIn(health)];
     } catch {
       const before = this.#reports.get(address);
-      this.#reports.set(
-        address,
-        following(before, { address, account: before?.account, awaySince: before?.awaySince ?? this.#now() }),
-      );
+      this.#reports.set(address, following(before, { address, account: before?.account, awaySince: now }, now));
       return [];
     }
   }

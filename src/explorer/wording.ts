@@ -11,6 +11,15 @@ export function span(seconds: number): string {
   return value < 172_800 ? `${Math.round(value / 3_600)} h` : `${Math.round(value / 86_400)} d`;
 }
 
+export function count(value: number | string): string {
+  return Number(value).toLocaleString("en-GB");
+}
+
+/** Formats "1 device", "2,000 devices". */
+export function plural(value: number, one: string, many = `${one}s`): string {
+  return `${count(value)} ${value === 1 ? one : many}`;
+}
+
 /** Formats "a", "a and b", "a, b and c". */
 export function listed(items: readonly (string | number)[]): string {
   return items.length < 2 ? items.join("") : `${items.slice(0, -1).join(", ")} and ${items.at(-1)}`;

@@ -174,7 +174,7 @@ describe("facts that several pages of the explorer show", () => {
     const ledgerNodes = { total: 4, needed: 3, voting: 3, isHalted: false, missing: ["west"] };
     const health = () => ({ ok: false, account: getAddress(account), seat: 1, ledgerNodes });
     const side = await startSideServer({ port: 0, metrics: createMetrics(false), health });
-    let time = 10;
+    let time = 9;
     const reader = new HealthReader([`http://127.0.0.1:${side.port}/metrics`], () => time++);
     await reader.read().finally(() => side.close());
     expect(reader.reports()[0]).to.deep.include({

@@ -211,7 +211,7 @@ describe("the health of a mesh", () => {
     const mesh = founded().heads(T + 30, T + 330);
     const step = (now: number): Promise<string | undefined> => detailAt(mesh, now);
     expect(await step(T + 319)).to.equal(undefined);
-    expect(await step(T + 325)).to.contain("is under way: the weights for its draw have not been locked");
+    expect(await step(T + 325)).to.contain("is due: the weights for its draw have not been locked");
     mesh.draw(T + 333);
     await opened?.index();
     expect(await step(T + 336)).to.contain("its key ceremony has not started");
@@ -380,11 +380,11 @@ describe("the health of a mesh", () => {
     opened = await openStage(mesh);
     opened.set({ now: T + 345 });
     const { office, deadlines } = await opened.answer<Overview>("/overview");
-    // The first term ended at T + 320.
-    expect(office).to.include({ epoch: 2, until: T + 640, handoverSeconds: 20 });
+    // The first term ended at T + 320, but the rotation began only with the lock of the weights.
+    expect(office).to.include({ epoch: 2, until: T + 640, handoverSeconds: 15 });
     expect(deadlines.at(-1)).to.include({ title: "rotation: epoch 2 ends, and the next committee is drawn" });
     const epochs = await opened.answer<{ items: EpochLine[] }>("/epochs");
-    expect(epochs.items.map(({ handoverSeconds }) => handoverSeconds)).to.deep.equal([20, undefined]);
+    expect(epochs.items.map(({ handoverSeconds }) => handoverSeconds)).to.deep.equal([15, undefined]);
   });
 
   it("derives from the ledger how many heads are posted", async () => {

@@ -2,13 +2,14 @@
 import { expect } from "chai";
 import { id } from "ethers";
 
-import { SIGNS } from "../../src/committee/core/condition.js";
+import { type Condition, SIGNS, conditionOf } from "../../src/committee/core/condition.js";
 import { conditionsOf } from "../../src/explorer/alerts/rules.js";
 import { learnOperators } from "../../src/explorer/labels.js";
 import type { EventLine, Page } from "../../src/explorer/lines.js";
 import type { ViewContext } from "../../src/explorer/view.js";
 import { type Facts, type OfficeFacts, factsOf } from "../../src/explorer/views/overview/facts.js";
 import { healthOf } from "../../src/explorer/views/overview/health.js";
+import type { Health } from "../../src/explorer/views/overview/view.js";
 import { accountOf } from "./large-chain.js";
 import { type OpenStage, StagedMesh, openStage } from "./staged.js";
 import { startSideServer } from "../../src/base/net/side-server.js";
@@ -76,6 +77,10 @@ describe("the explorer in an outage", () => {
       expect(health, JSON.stringify(away)).to.include({ level: "bad", spare: -1, title: "The mesh is not healthy" });
       expect(health.words).to.match(/^The committee cannot sign: only 4 of 7 members are up/);
       expect(health.brief).to.match(/^Cannot sign/);
+      expect(health.obstacle).to.deep.equal({
+        reason: "only 4 of 7 members are up, and 5 are needed",
+        isCertain: true,
+      });
       const rules = new Map([["signatures-missing", {}] as const]);
       const alerts = conditionsOf({ now: T + 105, status: context.status(), context }, rules);
       expect(alerts.get("signatures-missing")).to.have.length(1);
@@ -98,6 +103,83 @@ describe("the explorer in an outage", () => {
     expect(JSON.stringify(healthOf(facts))).to.match(/works/);
     for (const [name, doubt] of Object.entries(doubts))
       expect(JSON.stringify(healthOf({ ...facts, ...doubt })), name).not.to.match(/works|is healthy/);
+  });
+
+  it("names whatever keeps the mesh from signing, and nothing while it signs", () => {
+    const facts = factsOf(asked({ 1: T + 25, 2: T + 71 }));
+    const office = facts.office as OfficeFacts;
+    const obstacles: readonly (readonly [Partial<Facts>, RegExp, isCertain: boolean])[] = [
+      [{ now: T + 200 }, /no signature for 98 s/, true],
+      [{ isDissolved: true }, /dissolved/, true],
+      [{ areKeysDisabled: true }, /declared stolen/, true],
+      [{ nodes: { total: 4, needed: 3, voting: 2, isHalted: true, missing: [] } }, /halted/, true],
+      [{ office: { ...office, margin: 1 } }, /too few members are known to be up/, false],
+      [{ now: T + 400 }, /no new block for 5 min/, false],
+    ];
+    expect(healthOf(facts)).not.to.have.property("obstacle");
+    for (const [change, reason, isCertain] of obstacles) {
+      const { obstacle } = healthOf({ ...facts, ...change });
+      expect(obstacle?.reason).to.match(reason);
+      expect(obstacle?.isCertain, String(reason)).to.equal(isCertain);
+    }
+  });
+
+  describe("with members whose states change", () => {
+    const [lease, noSeat, quorum] = [conditionOf("lease", ""), conditionOf("no-seat", ""), conditionOf("quorum", "")];
+
+    /** Returns the health after each poll, 5 s apart. A poll has the states of the first seats; the others sign. */
+    async function after(...polls: (readonly (Condition | "away")[])[]): Promise<Health[]> {
+      const found: Health[] = [];
+      let polled = 0;
+      const ask = async (now: number): Promise<Report[]> => {
+        if (polled > 0) found.push(healthOf(factsOf({ ...stage.context, health })));
+        const states = polls[polled++];
+        if (states === undefined) health.close();
+        return [1, 2, 3, 4, 5, 6, 7].map((seat): Report => {
+          const state = states?.[seat - 1] ?? SIGNS;
+          const answer = state === "away" ? { awaySince: now } : { condition: state };
+          return { address: `v${seat}`, account: accountOf(seat), isRegistered: true, ...answer };
+        });
+      };
+      const health: HealthReader = new HealthReader([], () => T + 80 + 5 * polled, ask);
+      await health.run(0);
+      return found;
+    }
+    const levels = (all: readonly Health[]): string[] => all.map(({ level }) => level);
+
+    it("shows the short waits of a handover as members that take office, and a longer one as a problem", async () => {
+      const waits = [lease, lease, quorum, quorum];
+      const all = await after([noSeat, noSeat], waits, waits, waits, waits, []);
+      expect(levels(all)).to.deep.equal(["good", "good", "good", "good", "bad", "good"]);
+      expect(all.map(({ seats }) => seats.filter(({ isPreparing }) => isPreparing).length)).to.deep.equal([
+        2, 4, 4, 4, 0, 0,
+      ]);
+    });
+
+    it("does not excuse a wait for members that are down, and recovers only when they sign", async () => {
+      const down = ["away", "away", "away", quorum, quorum, quorum, quorum] as const;
+      const all = await after([], down, [lease, lease, lease], [lease, lease, lease], []);
+      expect(levels(all)).to.deep.equal(["good", "bad", "bad", "bad", "good"]);
+      expect(all.flatMap(({ seats }) => seats).filter(({ isPreparing }) => isPreparing)).to.deep.equal([]);
+    });
+
+    it("does not call a candidate silent that has missed its seat, and answers again", async () => {
+      const other = await openStage(
+        new StagedMesh()
+          .found(T)
+          .handOver(T + 10)
+          .handOverTo(T + 30, [1, 2, 3, 4, 5, 6]),
+      );
+      try {
+        const silent = (health?: ViewContext["health"]) =>
+          healthOf(factsOf({ ...other.context, health })).silentCandidates;
+        expect(silent()).to.have.length(1);
+        const reports = () => [{ address: "v7", account: accountOf(7), condition: noSeat }];
+        expect(silent({ reports, issuer: () => ({ deadlines: [], warnings: [] }) })).to.deep.equal([]);
+      } finally {
+        other.close();
+      }
+    });
   });
 
   it("reads names and the first end from a side port, and keeps that end while nobody answers", async () => {

@@ -247,7 +247,7 @@ describe("the explorer's pages of a staged mesh", () => {
     await withMesh(mesh, `/validators/${accountOf(4)}`, async (page) => {
       await shows(
         page,
-        /weighs 441 of 3,403 [^]+drawn in place 4 of 4;[^]+not drawn: it was in place 5, and there are 4 seats/,
+        /weighs 441 of 3,403 [^]+drawn in place 4 of 4, [^]+not drawn: it was in place 5, and there are 4 seats/,
       );
       await page.evaluate("document.getElementById('draws').scrollIntoView()");
       await page.evaluate("scrollBy(0, -80)");

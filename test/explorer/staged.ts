@@ -232,6 +232,7 @@ export const PARAMETERS = {
   epochSeconds: 300,
 } as const;
 const ACCEPT = 1;
+export const GROUP_KEY = keccakOf("group key");
 
 /** A mesh of seven members, whose history a test defines step by step. */
 export class StagedMesh extends Stage {
@@ -284,7 +285,13 @@ export class StagedMesh extends Stage {
     steps("Acknowledged", "receiver", "acknowledge", time + 7);
     this.advance(time + 9, ["ceremony", "Closed", { ...attempt, counted: all, deadline: Math.floor(time) + 17 }]);
     this.#epoch++;
-    const office = { generation: 1, epoch: this.#epoch, ceremony: this.#ceremony, committee: accounts };
+    const office = {
+      generation: 1,
+      epoch: this.#epoch,
+      ceremony: this.#ceremony,
+      committee: accounts,
+      edKey: GROUP_KEY,
+    };
     const events: readonly StagedEvent[] = [
       ["ceremony", "Activated", { ...attempt, generation: 1, epoch: this.#epoch }],
       ["groupKeys", "OfficeTaken", office],
@@ -349,6 +356,12 @@ export class StagedMesh extends Stage {
       ["ceremony", "Activated", { ...attempt, ...office }],
       ["groupKeys", "OfficeTaken", office],
     );
+  }
+
+  /** Gives office to `seats` without a ceremony in the history, after the events `before`. */
+  takeOffice(time: number, seats: readonly number[], office: Values, ...before: StagedEvent[]): this {
+    const term = { generation: 1, epoch: ++this.#epoch, committee: seats.map(accountOf), ...office };
+    return this.advance(time, ...before, ["groupKeys", "OfficeTaken", term]);
   }
 
   accept(time: number, account: string, ceremony: number, attempt: number): this {

@@ -1,14 +1,5 @@
 /** Formats values for display. */
-export { capital, short } from "../wording.js";
-
-export function count(value: number | string): string {
-  return Number(value).toLocaleString("en-GB");
-}
-
-/** Formats "1 device", "2,000 devices". */
-export function plural(value: number, one: string, many = `${one}s`): string {
-  return `${count(value)} ${value === 1 ? one : many}`;
-}
+export { capital, count, plural, short } from "../wording.js";
 
 /** Formats wei as ether with up to `digits` decimals; smaller amounts are marked as such. */
 export function ether(wei: string, digits = 6): string {

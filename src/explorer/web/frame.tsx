@@ -5,7 +5,8 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { GROUPS } from "../manifest.js";
 import type { IndexStatus } from "../status.js";
 import { isLive, presentViews, serverAway, status } from "./data.js";
-import { capital, count, short, span } from "./format.js";
+import { capital, count, plural, short, span } from "./format.js";
+import { useHealth } from "./health.js";
 import { KeyNotice } from "./key-notice.js";
 import { returnToScroll, usePageLocation } from "./navigation.js";
 import { Empty, Failed, Loading, Time, Marked } from "./parts.js";
@@ -63,6 +64,7 @@ export function Frame(): JSX.Element {
       <div class="body">
         <Menu current={match} isOpen={isMenuOpen} />
         <main id="main" ref={main} class={isLive.value ? undefined : "unconfirmed"} tabIndex={-1}>
+          <HealthNotice />
           <StatusBar />
           <KeyNotice />
           <View match={match} />
@@ -112,6 +114,31 @@ function Menu({ current, isOpen }: { current: Match | undefined; isOpen: boolean
   );
 }
 
+/** Returns what every page has to say about the mesh; undefined while it signs and is not in a bad state. */
+function useTrouble():
+  { readonly tone: "bad" | "warning"; readonly heading: string; readonly reason: string } | undefined {
+  const state = useHealth();
+  // The status bar reports data that is outdated.
+  if (state === undefined || state.isStale) return undefined;
+  const { obstacle, level, title, findings } = state.health;
+  if (obstacle?.isCertain) return { tone: "bad", heading: "The mesh cannot sign:", reason: `${obstacle.reason}.` };
+  if (level === "bad") return { tone: "bad", heading: `${title}.`, reason: findings[0]?.detail ?? "" };
+  return obstacle && { tone: "warning", heading: "The mesh may be unable to sign:", reason: `${obstacle.reason}.` };
+}
+
+function HealthNotice(): JSX.Element | null {
+  const trouble = useTrouble();
+  const { pathname } = usePageLocation();
+  if (trouble === undefined) return null;
+  // Only the heading is announced, since the reason may change every few seconds.
+  return (
+    <p class={`status health-notice ${trouble.tone}`}>
+      <strong role="alert">{trouble.heading}</strong> <Marked text={trouble.reason} />{" "}
+      <a href={pathname === "/" ? "#health" : "/"}>Details</a>
+    </p>
+  );
+}
+
 const HEADINGS: Readonly<Record<IndexStatus["phase"], string>> = {
   connecting: "Connecting to the node",
   indexing: "Reading the chain",
@@ -127,6 +154,7 @@ const HEADINGS: Readonly<Record<IndexStatus["phase"], string>> = {
 function StatusBar(): JSX.Element {
   const state = status.value;
   const awaySince = serverAway.value;
+  const isTroubled = useTrouble() !== undefined;
   if (awaySince !== undefined) {
     return (
       <div class="status bad" role="alert" data-phase="server-away">
@@ -149,13 +177,14 @@ function StatusBar(): JSX.Element {
   if (phase === "live") {
     return (
       <div class="status live" role="status" data-phase="live">
-        <span class="dot" aria-hidden="true" /> Live at block <a href={`/blocks/${block}`}>{count(block)}</a>
+        {isTroubled ? null : <span class="dot" aria-hidden="true" />} {isTroubled ? "Showing" : "Live at"} block{" "}
+        <a href={`/blocks/${block}`}>{count(block)}</a>
         <Age at={state.blockTime} />
         {state.eventsFrom === undefined ? null : (
           <span class="quiet"> · events from block {count(state.eventsFrom)} on; the node lacks earlier ones</span>
         )}
         {resets > 0 ? <span class="quiet"> · the chain was reset, and the index rebuilt</span> : null}
-        {reorganisations > 0 ? <span class="quiet"> · {reorganisations} reorganisations</span> : null}
+        {reorganisations > 0 ? <span class="quiet"> · {plural(reorganisations, "reorganisation")}</span> : null}
       </div>
     );
   }

@@ -9,7 +9,7 @@ import { asServiceCommands } from "../../base/statements/service-commands.js";
 import type { Json, Remarks } from "../json.js";
 import type { Source } from "../lines.js";
 import type { LinkKind, Sentence } from "../sentence.js";
-import { LATE_SECONDS, isOfSnapshot } from "../wording.js";
+import { LATE_SECONDS, isNobody, isOfSnapshot } from "../wording.js";
 import { type ApiError, ask, isService, presentViews, isLive } from "./data.js";
 import { capital, clock, count, short, span, words } from "./format.js";
 import { useHealth, warningIn } from "./health.js";
@@ -41,6 +41,7 @@ export function Link({
   value: string;
   label?: string | undefined;
 }): JSX.Element {
+  if (kind === "validator" && isNobody(value)) return <span class="quiet">empty seat</span>;
   const isHex = value.startsWith("0x");
   // Use lower case throughout, since the node returns some addresses in mixed case (EIP-55).
   const shown = isHex ? value.toLowerCase() : value;

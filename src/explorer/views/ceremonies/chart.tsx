@@ -29,11 +29,12 @@ export function TimelineChart({
     <div role="table" aria-label={label} class="timeline">
       <div role="row" class="lane">
         <span role="columnheader">Validator</span>
-        <span role="columnheader" class="track phases">
+        <span role="columnheader" class="phases">
           {phases.map(({ phase, start: from, end: to = end, deadline }) => (
             <span
               key={phase}
-              style={place(from, to)}
+              class={phase}
+              style={{ flexBasis: place(from, to).width }}
               title={`${PHASE_TITLES[phase]} (phase ${phase}): ${span(deadline - from)} allowed`}
             >
               {PHASE_TITLES[phase]}

@@ -166,7 +166,7 @@ function applyEvent(draft: Draft, row: EventRow, args: Args): boolean {
         draft.absent.push({ ...one, until: row.time });
         people.delete(account);
       }
-      seated.forEach((account, i) => (person(people, account).seat = i + 1));
+      for (const [i, account] of seated.entries()) if (!isNobody(account)) person(people, account).seat = i + 1;
       draft.phase = "deal";
       break;
     }

@@ -2,6 +2,7 @@
 import type { Database } from "../../database.js";
 import { type EventRow, argsOf, numberOf } from "../../records.js";
 import { obstacleAt } from "../validators/table.js";
+import { outcomesOf } from "./outcomes.js";
 import { drawOf, weightAt } from "./table.js";
 import { epochLine, eventOf, seatsIn, termsAfter, termsBefore } from "./terms.js";
 import { GRID_EPOCHS, GRID_VALIDATORS, type Grid, type GridCell } from "./view.js";
@@ -11,7 +12,7 @@ function columnOf(database: Database, office: EventRow): (account: string) => Gr
   const { epoch, how, joined = [], left = [] } = epochLine(database, office);
   const seats = seatsIn(office);
   const frozen = how === "drawn" ? eventOf(database, "Frozen", epoch) : undefined;
-  const invited = frozen === undefined ? [] : invitedBy(database, frozen, seats);
+  const outcomeOf = frozen && outcomesOf(database, frozen, drawOf(database, frozen.id));
   const isCandidate = (account: string): boolean =>
     frozen === undefined
       ? obstacleAt(database, account, office.block) === undefined
@@ -19,17 +20,10 @@ function columnOf(database: Database, office: EventRow): (account: string) => Gr
   return (account) => {
     const seat = seats.get(account);
     if (seat !== undefined) return { state: joined.includes(account) ? "joined" : "seated", seat };
+    if (outcomeOf?.(account).outcome === "missed") return { state: "missed" };
     if (left.includes(account)) return { state: "left" };
-    if (invited.includes(account)) return { state: "missed" };
     return { state: isCandidate(account) ? "candidate" : "absent" };
   };
-}
-
-/** Returns the candidates that a draw invited: the first ones in its order, and the reserves up to the last seated one. */
-function invitedBy(database: Database, frozen: EventRow, seats: ReadonlyMap<string, number>): readonly string[] {
-  const order = drawOf(database, frozen.id)?.places.map(({ account }) => account) ?? [];
-  const lastSeated = order.findLastIndex((account) => seats.has(account));
-  return order.slice(0, Math.max(numberOf(argsOf(frozen), "seats"), lastSeated + 1));
 }
 
 /**

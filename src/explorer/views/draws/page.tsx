@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 
 import { useData, useTable } from "../../web/data.js";
-import { capital, count, span } from "../../web/format.js";
+import { count, span } from "../../web/format.js";
 import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
@@ -9,7 +9,8 @@ import { Rotation } from "../overview/parts.js";
 import type { Overview } from "../overview/view.js";
 import { Measured } from "../service/parts.js";
 import { EpochGrid, Member } from "./parts.js";
-import type { DrawnMember, EpochDetail, EpochLine, Turn } from "./view.js";
+import { WeightRule } from "./weight.js";
+import type { DrawnMember, EpochDetail, EpochLine, Outcome, Reversion, Turn } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
   return path === "/epochs" ? <All /> : <One epoch={parameters["epoch"] ?? ""} />;
@@ -45,7 +46,12 @@ const COLUMNS: readonly Column<EpochLine>[] = [
     isNumber: true,
     cell: ({ handoverSeconds: took }) => (took === undefined ? <span class="quiet">none</span> : span(took)),
   },
-  { title: "Seats", isNumber: true, width: 0.6, cell: ({ seats }) => seats },
+  {
+    title: "Seats",
+    isNumber: true,
+    width: 0.8,
+    cell: ({ seats, emptySeats }) => (emptySeats === 0 ? seats : `${seats}, ${emptySeats} empty`),
+  },
   {
     title: "Ceremony",
     width: 0.8,
@@ -97,11 +103,12 @@ function One({ epoch }: { epoch: string }): JSX.Element {
               ) : (
                 <Facts
                   list={[
-                    ["Selected by", capital(office.how)],
+                    ["Selection", <Selection office={office} />],
                     [
                       "Keys",
                       `generation ${office.generation}${previous?.generation === office.generation ? ", unchanged" : ""}`,
                     ],
+                    ["Public key (Ed25519)", <Hex value={office.edKey} />],
                     [
                       "Ceremony",
                       <Link kind="ceremony" value={office.ceremony} label={`Ceremony ${office.ceremony}`} />,
@@ -109,7 +116,7 @@ function One({ epoch }: { epoch: string }): JSX.Element {
                     [
                       "Committee",
                       office.committee.map((account, i) => (
-                        <span key={account} class="block">
+                        <span key={i} class="block">
                           <span class="quiet">seat {i + 1}</span>{" "}
                           <Link kind="validator" value={account} label={account} />
                         </span>
@@ -133,21 +140,55 @@ function One({ epoch }: { epoch: string }): JSX.Element {
                         </>
                       ),
                     ],
+                    office.endedBy !== undefined && ["Ended early", <Reverted {...office.endedBy} />],
                   ]}
                 />
               )}
             </Card>
             {turn === undefined ? (
               <Card title="The draw">
-                <Empty>There was no draw: the members come from the genesis list, or office returned to them.</Empty>
+                <Empty>
+                  {office?.how === "drawn" ? "The explorer's index begins after this draw." : "There was no draw."}
+                </Empty>
               </Card>
             ) : (
-              <Draw turn={turn} isOver={office !== undefined} />
+              <Draw turn={turn} isUnused={office !== undefined && office.how !== "drawn"} />
             )}
             {office === undefined ? null : <Measured epoch={epoch} />}
           </>
         )}
       </Loaded>
+    </>
+  );
+}
+
+const SELECTIONS: Readonly<Record<EpochLine["how"], string>> = {
+  "key generation": "The first committee, from the list of the genesis.",
+  drawn: "Drawn by weight.",
+  "went back": "Office went back to the previous committee.",
+  "re-key": "The committee in office replaced the group keys.",
+  recovery: "The root CA named these members in a recovery.",
+  move: "The committee stayed in office when the mesh moved to new contracts.",
+};
+
+function Selection({ office: { how, beganBy } }: { office: NonNullable<EpochDetail["office"]> }): JSX.Element {
+  return beganBy === undefined ? <>{SELECTIONS[how]}</> : <Reverted {...beganBy} />;
+}
+
+function Reverted({ failed, restored, probation }: Reversion): JSX.Element {
+  const epoch = (number: number): JSX.Element => <Link kind="epoch" value={String(number)} label={`epoch ${number}`} />;
+  return (
+    <>
+      Office went back to the committee of {epoch(restored)}, since that of {epoch(failed)} failed its probation: it did
+      not post{" "}
+      {probation === undefined ? (
+        "the required revocation head in time"
+      ) : (
+        <>
+          revocation head {count(probation.head)} by <Time at={probation.until} />
+        </>
+      )}
+      .
     </>
   );
 }
@@ -170,27 +211,32 @@ const DRAWN: readonly Column<DrawnMember>[] = [
   { title: "Validator", width: 1.6, cell: ({ account }) => <Link kind="validator" value={account} /> },
   { title: "Weight", isNumber: true, cell: ({ weight }) => count(weight) },
   { title: "Chance for this place", isNumber: true, cell: ({ chance }) => `${(100 * chance).toFixed(1)}%` },
+  { title: "Result", width: 2.2, cell: (member) => <Result {...member} /> },
 ];
 
-/**
- * Returns the columns for the table of drawn candidates.
- * @param isOver whether the drawn committee has taken office
- */
-function columnsFor(isOver: boolean): readonly Column<DrawnMember>[] {
-  const cell = ({ inOffice }: DrawnMember): JSX.Element =>
-    inOffice ? <Badge tone="good">yes</Badge> : <span class="quiet">{isOver ? "no" : "not yet"}</span>;
-  return [...DRAWN, { title: "In office", width: 1.2, cell }];
+function Result(result: Outcome): JSX.Element {
+  if (result.outcome === "seated") return <Badge tone="good">took seat {result.seat}</Badge>;
+  if (result.outcome !== "missed") return <span class="quiet">{UNSEATED[result.outcome]}</span>;
+  return (
+    <span>
+      <Badge tone="bad">took no seat</Badge> {result.reason}
+    </span>
+  );
 }
 
-function Draw({ turn, isOver }: { turn: Turn; isOver: boolean }): JSX.Element {
+const UNSEATED = { "not drawn": "reserve, not needed", pending: "not decided yet", unused: "draw not used" } as const;
+
+function Draw({ turn, isUnused }: { turn: Turn; isUnused: boolean }): JSX.Element {
   const { seats, candidates, totalWeight, frozen, frozenBlock, prevrandao, beacon, drawn } = turn;
   return (
     <>
       <Card title="The draw">
         <p>
-          {beacon === undefined
-            ? "The weights are locked. The beacon, which determines the result, has not been posted yet."
-            : `The beacon determines an order of all ${count(candidates)} candidates. The first ${seats} are invited; a candidate that does not accept is replaced by the next one in this order.`}
+          {isUnused
+            ? "This draw was not used: the committee came into office in another way."
+            : beacon === undefined
+              ? "The weights are locked. The beacon, which determines the result, has not been posted yet."
+              : `The beacon determines an order of all ${count(candidates)} candidates. The first ${seats} are invited; a candidate that does not accept is replaced by the next one in this order.`}
         </p>
         <Facts
           list={[
@@ -217,11 +263,12 @@ function Draw({ turn, isOver }: { turn: Turn; isOver: boolean }): JSX.Element {
       <Card title="Order of the draw, replayed">
         <Table
           label="Order of the draw"
-          columns={columnsFor(isOver)}
+          columns={DRAWN}
           keyOf={({ place }) => place}
           items={drawn}
-          empty="The order is known when the beacon is posted."
+          empty={isUnused ? "No beacon was posted." : "The order is known when the beacon is posted."}
         />
+        <WeightRule />
       </Card>
     </>
   );

@@ -1,4 +1,5 @@
 /** Shows the draw of each committee, and explains its result for a validator. */
+import { candidateWeight } from "../../../base/statements/weight.js";
 import type { Database } from "../../database.js";
 import type { Page } from "../../lines.js";
 import { eventsNamed } from "../../lists.js";
@@ -6,10 +7,12 @@ import { EPOCH, VALIDATOR, wholeNumber } from "../../parameters.js";
 import { notFound, numberIn } from "../../query.js";
 import { type EventRow, argsOf, listOf, numberOf, textOf, sourceOf } from "../../records.js";
 import type { ViewServer } from "../../view.js";
-import { obstacleAt } from "../validators/table.js";
+import { count } from "../../wording.js";
+import { isEligible, minimumStake, obstacleAt, validatorNow } from "../validators/table.js";
 import { gridOf } from "./grid.js";
+import { outcomesOf } from "./outcomes.js";
 import { PLACES, TABLES, applyToDraws, drawOf, forgetDrawsAbove, totalNow, weightAt } from "./table.js";
-import { epochLine, eventOf, seatsIn, termsAfter } from "./terms.js";
+import { epochLine, eventOf, reversionOf, seatsIn, termsAfter } from "./terms.js";
 import {
   type DrawnMember,
   type DrawsOf,
@@ -19,6 +22,7 @@ import {
   GRID_EPOCHS,
   GRID_VALIDATORS,
   type Grid,
+  type Outcome,
   type Turn,
   manifest,
 } from "./view.js";
@@ -35,12 +39,16 @@ function turnOf(database: Database, epoch: number, committee: readonly string[])
   const seats = numberOf(args, "seats");
   const inOffice = new Set(committee.map((account) => account.toLowerCase()));
   const draw = drawOf(database, frozen.id);
-  const drawn = (draw?.places ?? []).slice(0, seats + RESERVES).map(({ account, weight, left }, i): DrawnMember => ({
+  const outcomeOf = outcomesOf(database, frozen, draw);
+  const places = draw?.places ?? [];
+  const taken = Math.max(seats, places.findLastIndex(({ account }) => inOffice.has(account)) + 1);
+  const drawn = places.slice(0, taken + RESERVES).map(({ account, weight, left }, i): DrawnMember => ({
     place: i + 1,
     account,
     weight,
     chance: weight / left,
     inOffice: inOffice.has(account),
+    ...outcomeOf(account),
   }));
   const posted = draw === undefined ? undefined : eventOf(database, "BeaconPosted", epoch);
   const beacon = posted === undefined ? undefined : argsOf(posted);
@@ -63,31 +71,69 @@ function turnOf(database: Database, epoch: number, committee: readonly string[])
   };
 }
 
-/** Explains, for each recent rotation, at which position a validator was drawn or why it was not drawn. */
+/** Describes the result of a candidate with a weight. @param place 0 if it is beyond the stored places */
+function resultInWords(result: Exclude<Outcome, { outcome: "unused" }>, place: number, seats: number): string {
+  const where = place === 0 ? `after place ${PLACES}` : `in place ${place}`;
+  const isReserve = place === 0 || place > seats;
+  const drawn = isReserve ? `drawn ${where}, as a reserve for ${seats} seats` : `drawn ${where} of ${seats}`;
+  switch (result.outcome) {
+    case "seated":
+      return `${drawn}, and took seat ${result.seat}${isReserve ? ", since a candidate before it took none" : ""}`;
+    case "missed":
+      return `${drawn}, but took no seat${result.reason === undefined ? "" : `: ${result.reason}`}`;
+    case "not drawn":
+      return `not drawn: it was ${where}, and there are ${seats} seats`;
+    case "pending":
+      return `${drawn}; the committee is not in office yet`;
+  }
+}
+
+/** Explains, for each recent rotation, at which position a validator was drawn, and whether it took a seat. */
 function explain(database: Database, account: string): Explanation[] {
   const turns = database.all<EventRow>("SELECT * FROM events WHERE name = 'Frozen' ORDER BY id DESC LIMIT ?", TURNS);
   return turns.map((row) => {
     const epoch = numberOf(argsOf(row), "epoch");
-    const seats = numberOf(argsOf(row), "seats");
     const draw = drawOf(database, row.id);
-    const total = draw?.total ?? totalNow(database);
+    const result = outcomesOf(database, row, draw)(account);
+    const place = (draw?.places.findIndex((one) => one.account === account) ?? -1) + 1;
+    if (result.outcome === "unused")
+      return { epoch, place, words: "the draw was not used: this epoch's committee came into office in another way" };
     const weight = weightAt(database, account, row.id);
-    const share = total === 0 ? 0 : weight / total;
-    const chance = `it had ${weight.toLocaleString("en-GB")} of a weight of ${total.toLocaleString("en-GB")} (${(100 * share).toFixed(1)}%)`;
     if (weight === 0) {
-      const reason = obstacleAt(database, account, row.block) ?? "its weight had not been refreshed";
-      return { epoch, place: 0, words: `not drawn: ${reason} when the weights were locked` };
+      const reason = obstacleAt(database, account, row.block) ?? "it had no weight";
+      const seated =
+        result.outcome === "seated" && `took seat ${result.seat}, which no drawn candidate filled, although`;
+      return { epoch, place, words: `${seated || "not drawn:"} ${reason} when the weights were locked` };
     }
-    if (draw === undefined)
-      return { epoch, place: 0, words: `not decided yet: the beacon has not been posted; ${chance}` };
-    const place = draw.places.findIndex((one) => one.account === account) + 1;
-    if (place === 0) return { epoch, place, words: `not drawn: it came after place ${PLACES}; ${chance}` };
+    const total = draw?.total ?? totalNow(database);
+    const chance = `it had ${count(weight)} of a weight of ${count(total)} (${((100 * weight) / total).toFixed(1)}%)`;
     const words =
-      place <= seats
-        ? `drawn in place ${place} of ${seats}; ${chance}`
-        : `not drawn: it was in place ${place}, and there are ${seats} seats; ${chance}`;
-    return { epoch, place, words };
+      draw === undefined
+        ? "not decided yet: the beacon has not been posted"
+        : resultInWords(result, place, numberOf(argsOf(row), "seats"));
+    return { epoch, place, words: `${words}; ${chance}` };
   });
+}
+
+function calculationOf(database: Database, account: string): DrawsOf["calculation"] {
+  const [row, minimum] = [validatorNow(database, account), minimumStake(database)];
+  if (row === undefined || minimum === 0n || !isEligible(database, row, minimum)) return undefined;
+  const { stake, quality, reputation } = row;
+  const weight = candidateWeight({ stake: BigInt(stake), minimumStake: minimum, quality, reputation });
+  return { stake, minimumStake: String(minimum), quality, reputation, ...weight };
+}
+
+function officeOf(database: Database, row: EventRow): NonNullable<EpochDetail["office"]> {
+  const [next] = termsAfter(database, row.id, 1);
+  const [beganBy, endedBy] = [reversionOf(database, row), next && reversionOf(database, next)];
+  return {
+    ...epochLine(database, row),
+    committee: listOf(argsOf(row), "committee"),
+    edKey: textOf(argsOf(row), "edKey"),
+    ...(next && { ended: sourceOf(next) }),
+    ...(beganBy && { beganBy }),
+    ...(endedBy && { endedBy }),
+  };
 }
 
 export const view: ViewServer = {
@@ -131,16 +177,10 @@ export const view: ViewServer = {
       answer({ database }, query): EpochDetail {
         const epoch = query.number("epoch");
         const row = eventOf(database, "OfficeTaken", epoch);
-        const committee = row === undefined ? [] : listOf(argsOf(row), "committee");
-        const turn = turnOf(database, epoch, committee);
-        if (row === undefined && turn === undefined) throw notFound(`epoch ${epoch}`);
-        const [next] = row === undefined ? [] : termsAfter(database, row.id, 1);
-        const ended = next === undefined ? {} : { ended: sourceOf(next) };
-        return {
-          epoch,
-          ...(row === undefined ? {} : { office: { ...epochLine(database, row), committee, ...ended } }),
-          ...(turn === undefined ? {} : { turn }),
-        };
+        const office = row && officeOf(database, row);
+        const turn = turnOf(database, epoch, office?.committee ?? []);
+        if (office === undefined && turn === undefined) throw notFound(`epoch ${epoch}`);
+        return { epoch, ...(office && { office }), ...(turn && { turn }) };
       },
     },
     {
@@ -149,9 +189,11 @@ export const view: ViewServer = {
       parameters: { account: VALIDATOR },
       answer({ database }, query): DrawsOf {
         const account = query.hex("account");
+        const calculation = calculationOf(database, account);
         return {
           weight: weightAt(database, account, Number.MAX_SAFE_INTEGER),
           total: totalNow(database),
+          ...(calculation && { calculation }),
           items: explain(database, account),
         };
       },

@@ -1,8 +1,8 @@
 /** Terms of office, each read from its event `OfficeTaken`. */
 import type { Database } from "../../database.js";
-import { type EventRow, argsOf, listOf, newest, newestAbout, numberOf, sourceOf, textOf } from "../../records.js";
+import { type EventRow, argsOf, listOf, newestAbout, numberOf, sourceOf, textOf } from "../../records.js";
 import { isNobody } from "../../wording.js";
-import type { EpochLine } from "./view.js";
+import type { EpochLine, Reversion } from "./view.js";
 
 /** Returns the newest event with this name that refers to the epoch. */
 export function eventOf(database: Database, name: string, epoch: number): EventRow | undefined {
@@ -27,11 +27,25 @@ export function seatsIn(office: EventRow): ReadonlyMap<string, number> {
   return new Map(seats.filter(([account]) => !isNobody(account)));
 }
 
-/** Seconds from the end of the previous term until a committee took office; undefined if that term did not end regularly. */
-function handoverSeconds(database: Database, office: EventRow, previous: EventRow | undefined): number | undefined {
-  const term = numberOf(newest(database, "GenesisAccepted")?.args ?? {}, "parameters", "epochSeconds");
-  const ended = (previous?.time ?? Infinity) + term;
-  return term === 0 || office.time < ended ? undefined : office.time - ended;
+/** Returns how a committee came into office. */
+function howOf(database: Database, office: EventRow, previous: EventRow | undefined): EpochLine["how"] {
+  const args = argsOf(office);
+  if (previous === undefined) return numberOf(args, "epoch") <= 1 ? "key generation" : "drawn";
+  const [ceremony, before] = [numberOf(args, "ceremony"), argsOf(previous)];
+  // A term without a ceremony of its own has that of the committee which it continues.
+  if (ceremony < numberOf(before, "ceremony")) return "went back";
+  if (ceremony === numberOf(before, "ceremony")) return "move";
+  if (numberOf(args, "generation") === numberOf(before, "generation")) return "drawn";
+  return newestAbout(database, "RecoveryStarted", "ceremony", String(ceremony)).length > 0 ? "recovery" : "re-key";
+}
+
+/** Returns the reversion by which a term began; undefined if it began otherwise. */
+export function reversionOf(database: Database, office: EventRow): Reversion | undefined {
+  if (howOf(database, office, termsBefore(database, office.id, 1)[0]) !== "went back") return undefined;
+  const failed = numberOf(argsOf(office), "epoch") - 1;
+  const began = eventOf(database, "ProbationBegan", failed);
+  const probation = began && { head: numberOf(argsOf(began), "head"), until: numberOf(argsOf(began), "until") };
+  return { failed, restored: failed - 1, ...(probation && { probation }) };
 }
 
 /** Returns the members of one committee that another one lacks. */
@@ -43,19 +57,19 @@ function membersOnlyOf(office: EventRow, other: EventRow): string[] {
 export function epochLine(database: Database, row: EventRow): EpochLine {
   const args = argsOf(row);
   const epoch = numberOf(args, "epoch");
-  const wentBack = database.get("SELECT 1 FROM events WHERE hash = ? AND name = 'OfficeReverted' LIMIT 1", row.hash);
-  const frozen = eventOf(database, "Frozen", epoch);
-  const how = wentBack !== undefined ? "went back" : frozen === undefined ? "key generation" : "drawn";
   const seats = listOf(args, "committee").length;
   const [previous] = termsBefore(database, row.id, 1);
-  const took = how === "drawn" ? handoverSeconds(database, row, previous) : undefined;
+  const how = howOf(database, row, previous);
+  // Validators may postpone the lock of the weights, so the end of the previous term says little.
+  const frozen = how === "drawn" ? eventOf(database, "Frozen", epoch) : undefined;
   return {
     epoch,
     generation: numberOf(args, "generation"),
     seats,
+    emptySeats: seats - seatsIn(row).size,
     how,
     ceremony: textOf(args, "ceremony"),
-    ...(took === undefined ? {} : { handoverSeconds: took }),
+    ...(frozen === undefined ? {} : { handoverSeconds: row.time - frozen.time }),
     source: sourceOf(row),
     ...(previous === undefined ? {} : { joined: membersOnlyOf(row, previous), left: membersOnlyOf(previous, row) }),
   };

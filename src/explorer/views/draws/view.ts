@@ -1,4 +1,5 @@
 /** Epochs: the draw of each committee, replayed and explained. */
+import type { Weight } from "../../../base/statements/weight.js";
 import type { Source } from "../../lines.js";
 import type { Manifest } from "../../manifest.js";
 
@@ -14,10 +15,11 @@ export interface EpochLine {
   readonly epoch: number;
   readonly generation: number;
   readonly seats: number;
+  readonly emptySeats: number;
   /** How its committee was selected. */
-  readonly how: "key generation" | "drawn" | "went back";
+  readonly how: "key generation" | "drawn" | "went back" | "re-key" | "recovery" | "move";
   readonly ceremony: string;
-  /** Time from the end of the previous term until the committee took office; undefined if it was not drawn. */
+  /** Time from the lock of the weights until the committee took office; undefined if it was not drawn. */
   readonly handoverSeconds?: number;
   readonly source: Source;
   /** The members that the previous committee lacked; undefined for the first committee that the explorer knows. */
@@ -32,7 +34,7 @@ export const GRID_VALIDATORS = 25;
 
 /**
  * A validator in an epoch. It has a seat if it is `seated` or has `joined`. It has `left` if it had a seat in the epoch
- * before, and `missed` its seat if it was drawn but did not take office. Otherwise it was a `candidate`, or `absent`.
+ * before, unless it `missed` a seat for which it was drawn. Otherwise it was a `candidate`, or `absent`.
  */
 export interface GridCell {
   readonly state: "joined" | "seated" | "left" | "missed" | "candidate" | "absent";
@@ -51,8 +53,19 @@ export interface Grid {
   readonly newer?: number | "now";
 }
 
+/** The result of a draw for a candidate, by the committee that took office. */
+export type Outcome =
+  | { readonly outcome: "seated"; readonly seat: number }
+  /** Its turn came, but it has no seat. The reason is missing if the ledger does not show one. */
+  | { readonly outcome: "missed"; readonly reason?: string }
+  | { readonly outcome: "not drawn" }
+  /** The epoch has no committee yet. */
+  | { readonly outcome: "pending" }
+  /** The epoch's committee is not that of the draw. */
+  | { readonly outcome: "unused" };
+
 /** A candidate, with its position in the drawn order. */
-export interface DrawnMember {
+export type DrawnMember = Outcome & {
   readonly place: number;
   readonly account: string;
   readonly weight: number;
@@ -60,7 +73,7 @@ export interface DrawnMember {
   readonly chance: number;
   /** Whether it sits in the resulting committee. */
   readonly inOffice: boolean;
-}
+};
 
 export interface Turn {
   readonly epoch: number;
@@ -72,17 +85,33 @@ export interface Turn {
   readonly prevrandao: string;
   readonly beacon?: { readonly value: string; readonly previous: string; readonly source: Source };
   /**
-   * The first candidates in the drawn order: those with seats, then the first reserves. Empty until the beacon is
-   * posted.
+   * The first candidates in the drawn order: up to the last one with a seat, then the first reserves. Empty until the
+   * beacon is posted.
    */
   readonly drawn: readonly DrawnMember[];
+}
+
+/** The return of the previous committee, after a new one failed its probation. */
+export interface Reversion {
+  readonly failed: number;
+  /** The epoch whose committee returned. */
+  readonly restored: number;
+  /** The revocation head that was due, and its deadline; undefined if the index lacks them. */
+  readonly probation?: { readonly head: number; readonly until: number };
 }
 
 export interface EpochDetail {
   readonly epoch: number;
   /** The epoch's term of office; undefined until the drawn committee takes office. */
   readonly office?: EpochLine & {
+    /** Accounts by seat; the zero address for an empty seat. */
     readonly committee: readonly string[];
+    /** The Ed25519 group key. */
+    readonly edKey: string;
+    /** Set if this term began by a reversion. */
+    readonly beganBy?: Reversion;
+    /** Set if this term ended by a reversion. */
+    readonly endedBy?: Reversion;
     /** The transaction in which the next committee took office; undefined for the current committee. */
     readonly ended?: Source;
   };
@@ -101,5 +130,13 @@ export interface DrawsOf {
   readonly weight: number;
   /** Total weight of all candidates. */
   readonly total: number;
+  /** How its present stake, quality and reputation give a weight; undefined if it is not eligible. */
+  readonly calculation?: Weight & {
+    /** Amounts in wei. */
+    readonly stake: string;
+    readonly minimumStake: string;
+    readonly quality: number;
+    readonly reputation: number;
+  };
   readonly items: readonly Explanation[];
 }

@@ -37,7 +37,7 @@ import { certificateEnd } from "../certificates/ending.js";
 import { certificationOf } from "../certificates/server.js";
 import { ceremonyOf, newestCeremony } from "../ceremonies/story.js";
 import type { CeremonyStory, Failure } from "../ceremonies/view.js";
-import { epochLine } from "../draws/terms.js";
+import { epochLine, eventOf } from "../draws/terms.js";
 import { newestHead } from "../revocation/server.js";
 import type { HeadLine } from "../revocation/view.js";
 import { schedulesOfFleets } from "../shards/schedule.js";
@@ -79,7 +79,7 @@ export interface OfficeFacts extends Omit<NonNullable<Overview["office"]>, "seat
 export interface Absent {
   readonly account: string;
   readonly endpoint: string;
-  /** Whether it has sent a transaction since. */
+  /** Whether it answers, or has sent a transaction since. */
   readonly isBack: boolean;
 }
 
@@ -286,6 +286,8 @@ interface Evidence {
   readonly missed: ReturnType<typeof missedIn>;
   readonly heads: readonly PostedHead[];
   readonly outages: Outages["byAccount"];
+  /** Whether the validator itself reports that it is well, which outweighs duties that it has missed. */
+  readonly isUp: (account: string) => boolean;
 }
 
 /**
@@ -319,7 +321,7 @@ interface Place {
 function seatOf(
   database: Database,
   { account, seat, seats, since }: Place,
-  { minimum, missed, heads, outages }: Evidence & { readonly minimum: bigint },
+  { minimum, missed, heads, outages }: Omit<Evidence, "isUp"> & { readonly minimum: bigint },
 ): SeatFacts {
   const row = validatorNow(database, account);
   const base = { seat, account, missedPosts: 0 };
@@ -353,6 +355,7 @@ function absentFrom(
   database: Database,
   committee: readonly string[],
   origin: CeremonyStory | undefined,
+  isUp: Evidence["isUp"],
 ): readonly Absent[] {
   if (!committee.some(isNobody)) return [];
   const missed = (origin?.list[0]?.failures ?? []).filter((one) => one.isMissed && !committee.includes(one.account));
@@ -360,21 +363,21 @@ function absentFrom(
   return [...times].map(([account, time]) => ({
     account,
     endpoint: validatorNow(database, account)?.endpoint ?? "",
-    isBack: (newestBy(database, account)?.time ?? 0) > time,
+    isBack: isUp(account) || (newestBy(database, account)?.time ?? 0) > time,
   }));
 }
 
 function silentCandidatesOf(
   database: Database,
   committee: readonly string[],
-  { missed, outages }: Omit<Evidence, "heads">,
+  { missed, outages, isUp }: Omit<Evidence, "heads">,
 ): readonly SilentCandidate[] {
   return [...new Set([...outages.keys(), ...missed.keys()])].flatMap((account): SilentCandidate | [] => {
     const row = committee.includes(account) ? undefined : validatorNow(database, account);
     if (row?.state !== "active") return [];
     const [outage, duty] = [outages.get(account), missed.get(account)];
     if (outage !== undefined) return { account, endpoint: row.endpoint, silent: outage.words, isDown: true };
-    const isSilent = duty !== undefined && (newestBy(database, account)?.time ?? 0) < duty.time;
+    const isSilent = duty !== undefined && !isUp(account) && (newestBy(database, account)?.time ?? 0) < duty.time;
     return isSilent ? { account, endpoint: row.endpoint, silent: duty.words } : [];
   });
 }
@@ -404,14 +407,17 @@ function officeOf(
     if ((missed.get(account)?.time ?? 0) < duty.time) missed.set(account, duty);
   }
   const generation = numberOf(args, "generation");
-  const { byAccount: outages, conditions, unexplained } = outagesOf(database, reports);
+  const { byAccount: outages, conditions, preparing, unexplained } = outagesOf(database, reports);
+  const isUp = (account: string): boolean => conditions.has(account) && !outages.has(account);
   const withCondition = <T extends { readonly account: string }>(one: T): T =>
     conditions.has(one.account) ? { ...one, condition: conditions.get(one.account) } : one;
-  const seats = committee.map((account, i) =>
-    withCondition(
+  const seats = committee.map((account, i): SeatFacts => ({
+    ...withCondition(
       seatOf(database, { account, seat: i + 1, seats: n, since: row.id }, { missed, heads, outages, minimum }),
     ),
-  );
+    ...(preparing.has(account) && { isPreparing: true }),
+  }));
+  const frozen = eventOf(database, "Frozen", epoch + 1);
   const { handoverSeconds } = epochLine(database, row);
   return {
     generation,
@@ -420,14 +426,16 @@ function officeOf(
       database,
       committee,
       ceremonies.find(({ ceremony }) => ceremony === textOf(args, "ceremony")),
+      isUp,
     ),
-    silentCandidates: silentCandidatesOf(database, committee, { missed, outages }).map(withCondition),
+    silentCandidates: silentCandidatesOf(database, committee, { missed, outages, isUp }).map(withCondition),
     failingPorts: unexplained,
     n,
     t,
     f,
     seats,
     ...(epochSeconds > 0 ? { until: row.time + epochSeconds } : {}),
+    ...(frozen === undefined ? {} : { rotationBegan: frozen.time }),
     ...(handoverSeconds === undefined ? {} : { handoverSeconds }),
     margin: seats.filter(({ sound }) => sound).length - t,
     source: sourceOf(row),

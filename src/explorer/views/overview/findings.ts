@@ -24,7 +24,7 @@ import {
 import { nodesFinding } from "./nodes.js";
 import { recoveryFinding } from "./recovery.js";
 import type { Finding, Level, Seat } from "./view.js";
-import { LATE_SECONDS, capital, fleetNamed, isNobody, membersNamed, span } from "../../wording.js";
+import { LATE_SECONDS, capital, fleetNamed, isNobody, membersNamed, plural, span } from "../../wording.js";
 
 /** Seconds that a new mesh may take to generate its first group keys before that counts as a problem. */
 const FOUNDING_SECONDS = 3_600;
@@ -48,6 +48,7 @@ const DISSOLVED: Finding = {
   detail:
     "The mesh was dissolved, which is final: it signs nothing any more. Validators get their stakes back with swarmkeep validator exit and withdraw.",
   brief: "dissolved",
+  obstacle: "it is dissolved",
   path: "/events?name=Dissolved",
 };
 
@@ -57,6 +58,7 @@ const STOLEN: Finding = {
   detail:
     "The group keys are declared stolen. The ledger accepts no revocation or other decision of theirs until the founder has completed swarmkeep mesh recover.",
   brief: "keys declared stolen",
+  obstacle: "its group keys are declared stolen",
   path: "/events?name=KeysDisabled",
 };
 
@@ -102,6 +104,7 @@ function signing(facts: Facts): Finding | undefined {
       title,
       detail: `The committee cannot sign: ${why}. ${NO_SERVICE}`,
       brief: "cannot sign",
+      obstacle: why,
       path: "/validators",
       remedy: checkValidators(awayFrom(office)),
     };
@@ -113,7 +116,8 @@ function signing(facts: Facts): Finding | undefined {
   // No signature can be posted while the chain is halted, so in that case judge by the last block's time.
   if (Math.min(now, isAtStandstill(facts) ? status.blockTime : now) <= overdueFrom(facts, time)) {
     const { level, words } = meaningOfSignature(facts, office);
-    return { level, title, detail: `${words}: last signature ${age} ago.`, path };
+    const detail = `${words}: last signature ${age} ago.`;
+    return { level, title, detail, path, ...(level === "warning" && { obstacle: words.toLowerCase() }) };
   }
   if (head === undefined)
     return {
@@ -127,6 +131,7 @@ function signing(facts: Facts): Finding | undefined {
     title,
     detail: `No signature on the ledger for ${age}, although one is due every ${span(postedEvery)}: fewer than ${office.t} of ${office.n} members are up, or none can pay for transactions. ${NO_SERVICE}`,
     brief: `no signature for ${age}`,
+    obstacle: `the ledger has had no signature for ${age}`,
     path,
     remedy: checkValidators(suspects(facts)),
   };
@@ -167,13 +172,14 @@ function chain(facts: Facts): Finding {
   }
   const behind = status.head - status.block;
   if (status.phase !== "live")
-    return { level: "note", title, detail: `The index is ${behind} blocks behind and catching up.` };
+    return { level: "note", title, detail: `The index is ${plural(behind, "block")} behind and catching up.` };
   const age = Math.max(0, now - status.blockTime);
   if (isAtStandstill(facts))
     return {
       level: "warning",
       title,
       detail: `No new block for ${span(age)}: the ledger is at a standstill, and nothing can be posted.`,
+      obstacle: `the ledger has had no new block for ${span(age)}`,
       remedy: `Check whether the node at ${status.node} is connected to its chain.`,
     };
   return { level: "good", title, detail: `Block ${status.block}, ${span(age)} ago.`, path: `/blocks/${status.block}` };
@@ -305,7 +311,7 @@ function candidates({ candidates: { eligible, seats }, office }: Facts): Finding
   return {
     level,
     title: "Candidates",
-    detail: `${eligible} validators are eligible for ${seats} seats.`,
+    detail: `${plural(eligible, "validator is", "validators are")} eligible for ${seats} seats.`,
     path: "/validators",
     remedy: "Admit more validators with `swarmkeep mesh admit`, or start those that were admitted.",
   };

@@ -1,9 +1,9 @@
 /** Ceremonies under way: the handover to the next committee after an epoch, and the generation of keys. */
 import { type CeremonyStory, type Failure, NOT_ACTIVATED } from "../ceremonies/view.js";
 import type { Facts } from "./facts.js";
-import { checkValidators } from "./members.js";
+import { checkValidators, whyUnable } from "./members.js";
 import type { Finding } from "./view.js";
-import { LATE_SECONDS, capital, firstClause, membersNamed, span } from "../../wording.js";
+import { LATE_SECONDS, capital, firstClause, membersNamed, plural, span } from "../../wording.js";
 
 /** Tolerance for a draw and a resharing after the end of an epoch: the length of the epoch, within these bounds. */
 const PATIENCE_SECONDS = { least: 120, most: 3_600 } as const;
@@ -50,7 +50,7 @@ function phaseOf({ phase, attempts, deadline }: CeremonyStory, now: number): str
 
 /** Describes the first step of the handover that has not happened on the ledger yet. */
 function missingStep({ draw, candidates: { eligible, seats } }: Facts, epoch: number): string {
-  if (eligible < seats) return `only ${eligible} validators are eligible for ${seats} seats`;
+  if (eligible < seats) return `only ${plural(eligible, "validator is", "validators are")} eligible for ${seats} seats`;
   if (draw?.epoch !== epoch) return "the weights for its draw have not been locked";
   return draw.hasBeacon ? "its key ceremony has not started" : "the beacon for its draw has not been posted";
 }
@@ -68,7 +68,9 @@ function handoverFinding(facts: Facts, running: CeremonyStory | undefined): Find
   const isStuck = running === undefined || isDelayed ? over > patience : now > running.deadline + LATE_SECONDS;
   const reason = running && reasonOf(running, facts);
   const step = running === undefined ? missingStep(facts, next) : phaseOf(running, now);
-  const state = isStuck ? `has been stuck for ${span(over)}` : isDelayed ? "is delayed" : "is under way";
+  const hasBegun = running !== undefined || office.rotationBegan !== undefined;
+  const regular = whyUnable(facts) !== undefined ? "waits for a quorum" : hasBegun ? "is under way" : "is due";
+  const state = isStuck ? `has been stuck for ${span(over)}` : isDelayed ? "is delayed" : regular;
   return {
     level: isStuck || isDelayed ? "warning" : "note",
     title: HANDOVER,

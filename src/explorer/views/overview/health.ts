@@ -50,6 +50,7 @@ export function healthOf(given: Facts): Health {
     ...(briefs.length === 0 ? {} : { brief: capital(briefs.join(", ")) }),
     words: told.map(({ detail }) => detail).join(" "),
     ...remedyOf(facts, findings),
+    ...obstacleIn(findings),
     findings,
     asOf: now,
     validatorsAsked: facts.validatorsAsked,
@@ -61,6 +62,12 @@ export function healthOf(given: Facts): Health {
     seats,
     silentCandidates: office?.silentCandidates ?? [],
   };
+}
+
+/** @param findings worst first */
+function obstacleIn(findings: readonly Finding[]): Pick<Health, "obstacle"> {
+  const { obstacle: reason, level } = findings.find(({ obstacle }) => obstacle !== undefined) ?? {};
+  return reason === undefined ? {} : { obstacle: { reason, isCertain: level === "bad" } };
 }
 
 function isProblem({ level }: Finding): boolean {
@@ -127,8 +134,10 @@ export function deadlinesOf(given: Facts): Deadline[] {
     const { ceremony: number, phase, deadline } = ceremony;
     add(`ceremony ${number}: ${phase} ends`, deadline, `/ceremonies/${number}`, deadline + LATE_SECONDS);
   }
-  if (office?.until !== undefined && office.until > now) {
-    add(`rotation: epoch ${office.epoch} ends, and the next committee is drawn`, office.until, "/epochs");
+  if (office?.until !== undefined && office.until > now && office.rotationBegan === undefined) {
+    const isStopped = obstacleIn(findingsOf(facts)).obstacle?.isCertain === true;
+    const next = isStopped ? "but no committee is drawn until the mesh signs" : "and the next committee is drawn";
+    add(`rotation: epoch ${office.epoch} ends, ${next}`, office.until, "/epochs");
   }
   if (head !== undefined) {
     const { issued, expires, number } = head;

@@ -22,7 +22,7 @@ export function seatsOf({ seats }: OfficeFacts): Seat[] {
   return seats.map((one) => {
     const { missed: _, missedPosts: __, outage, ...seat } = one;
     // Do not flag a member whose only problem is that it cannot reach a quorum.
-    if (seat.condition?.cause === "quorum") return seat;
+    if (seat.condition?.cause === "quorum" || seat.isPreparing) return seat;
     if (outage !== undefined) return { ...seat, silent: outage.words, ...(!outage.isWaiting && { isDown: true }) };
     const silent = one.sound && seat.condition?.state !== "signs" ? silenceOf(one) : undefined;
     return silent === undefined ? seat : { ...seat, silent };

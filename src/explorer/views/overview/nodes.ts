@@ -28,6 +28,7 @@ export function nodesFinding(nodes: NodeCount | undefined): Finding | undefined 
     title,
     detail,
     brief: nodes.isHalted ? "ledger halted" : `${nodes.voting} of ${nodes.total} ledger nodes vote`,
+    ...(nodes.isHalted && { obstacle: "its ledger has halted" }),
     path: "/blocks",
     remedy: NODES_REMEDY,
   };

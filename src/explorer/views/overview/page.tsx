@@ -22,7 +22,7 @@ import {
 } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
 import { Table } from "../../web/table.js";
-import { PresenceBadge, Sign, Unbroken, signOf } from "./parts.js";
+import { PresenceBadge, Sign, Unbroken, reasonOf, signOf } from "./parts.js";
 import { isNobody } from "../../wording.js";
 import type { Health, Level, Overview } from "./view.js";
 import { useOverdue } from "../inventory/parts.js";
@@ -129,8 +129,10 @@ function Shown({ overview, overdue }: { overview: Overview; overdue: ReturnType<
             <Empty>No committee is in office yet: the key ceremony has to succeed first.</Empty>
           ) : (
             <ol class={isStale ? "seats outdated" : "seats"}>
-              {health.seats.map(
-                ({ seat, account, endpoint, scope, sound, words, silent, isDown, condition, seen }, i, seats) => (
+              {health.seats.map((one) => {
+                const { seat, account, endpoint, scope, sound, words, silent, isDown, condition, seen } = one;
+                const reason = reasonOf(one);
+                return (
                   <li key={seat} class={sound && !isDown ? "" : "unsound"}>
                     <span class="seat">{seat}</span>
                     <span>
@@ -145,17 +147,17 @@ function Shown({ overview, overdue }: { overview: Overview; overdue: ReturnType<
                             · seen <Time at={seen.source.time} ago />
                           </>
                         )}
-                        {(condition?.reason ?? silent) === undefined ? "" : ` · ${condition?.reason ?? silent}`}
+                        {reason === undefined ? "" : ` · ${reason}`}
                       </span>
                     </span>
                     {silent !== undefined || (sound && condition !== undefined) ? (
-                      <PresenceBadge of={seats[i] ?? {}} />
+                      <PresenceBadge of={one} />
                     ) : (
                       <Badge tone={sound ? (health.validatorsAsked ? "good" : "note") : "bad"}>{words}</Badge>
                     )}
                   </li>
-                ),
-              )}
+                );
+              })}
             </ol>
           )}
         </Card>

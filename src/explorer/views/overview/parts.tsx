@@ -5,7 +5,7 @@ import { type KnownHealth, useHealth } from "../../web/health.js";
 import { span } from "../../web/format.js";
 import { Badge, Countdown, Time, Marked } from "../../web/parts.js";
 import { now } from "../../web/settings.js";
-import type { Level, Overview, Seat } from "./view.js";
+import { type Level, type Overview, PREPARING, type Seat } from "./view.js";
 
 const SIGNS: Readonly<Record<Level | "stale", string>> = { good: "✓", note: "i", warning: "!", bad: "✕", stale: "?" };
 const SPOKEN: Readonly<Record<Level | "stale", string>> = {
@@ -34,19 +34,37 @@ export function signOf({ health: { level, validatorsAsked }, isStale }: KnownHea
 
 /** When the next rotation begins, and how long the last one took. */
 export function Rotation({ office }: { office: NonNullable<Overview["office"]> }): JSX.Element {
-  const { until, handoverSeconds: took, epoch } = office;
-  const isOver = now.value > (until ?? Infinity);
+  const { handoverSeconds: took } = office;
   return (
     <>
-      {until === undefined ? (
-        "No rotation is scheduled in this mesh."
-      ) : (
-        <>
-          {isOver ? "The rotation after epoch" : "The next rotation begins after epoch"} {epoch}
-          {isOver ? " began" : ","} <Countdown to={until} isLate={false} />.
-        </>
-      )}
+      <NextRotation office={office} />
       {took === undefined ? "" : ` The last one took ${span(took)}.`}
+    </>
+  );
+}
+
+function NextRotation({
+  office: { until, rotationBegan, epoch },
+}: {
+  office: NonNullable<Overview["office"]>;
+}): JSX.Element {
+  const isStopped = useHealth()?.health.obstacle?.isCertain === true;
+  if (rotationBegan === undefined && until === undefined) return <>No rotation is scheduled in this mesh.</>;
+  if (isStopped) return <>No rotation can complete while the mesh cannot sign: epoch {epoch} lasts until then.</>;
+  if (rotationBegan !== undefined)
+    return (
+      <>
+        The rotation after epoch {epoch} began <Time at={rotationBegan} ago />.
+      </>
+    );
+  const due = <Countdown to={until ?? 0} isLate={false} />;
+  return now.value > (until ?? 0) ? (
+    <>
+      The rotation after epoch {epoch} was due {due}, and has not begun.
+    </>
+  ) : (
+    <>
+      The next rotation begins after epoch {epoch}, {due}.
     </>
   );
 }
@@ -81,16 +99,22 @@ export function HealthLine(): JSX.Element | null {
   );
 }
 
-type Presence = Pick<Seat, "silent" | "isDown" | "condition">;
+type Presence = Pick<Seat, "silent" | "isDown" | "isPreparing" | "condition">;
 const TONES = { signs: "good", waits: "warning", refuses: "bad", unreachable: "bad" } as const;
 
 /** Shows the state that a validator reports; without a report, that it is down or may be. */
-export function PresenceBadge({ of: { silent, isDown, condition } }: { of: Presence }): JSX.Element {
+export function PresenceBadge({ of: { silent, isDown, isPreparing, condition } }: { of: Presence }): JSX.Element {
+  if (isPreparing) return <Badge tone="note">{PREPARING}</Badge>;
   return (
     <Badge tone={condition ? TONES[condition.state] : isDown ? "bad" : "warning"}>
       <span title={condition?.reason ?? silent}>{condition?.state ?? (isDown ? "down" : "silent")}</span>
     </Badge>
   );
+}
+
+/** Returns why a validator does not sign, or may be down. */
+export function reasonOf({ isPreparing, condition, silent }: Presence): string | undefined {
+  return isPreparing ? undefined : (condition?.reason ?? silent);
 }
 
 /** Returns what is known about whether a validator's process runs; undefined if nothing is. */
@@ -115,7 +139,7 @@ export function SeatBadge({
   isExplained?: boolean;
 }): JSX.Element {
   const presence = usePresence(account);
-  const absence = presence?.condition?.reason ?? presence?.silent;
+  const absence = presence && reasonOf(presence);
   return (
     <>
       {seat > 0 ? (

@@ -18,6 +18,8 @@ export interface Finding {
   readonly detail: string;
   /** The problem in a few words, for titles of tabs; by default `title`. */
   readonly brief?: string;
+  /** Set if the problem stops signing, or at the level "warning" may stop it: the reason, as a clause. */
+  readonly obstacle?: string;
   /** Page with details. */
   readonly path?: string;
   /** The first step that an operator should take. */
@@ -36,11 +38,16 @@ export interface Seat {
   readonly silent?: string;
   /** The state from the member's `/health`; undefined if the explorer does not poll it. */
   readonly condition?: Condition;
+  /** Set if it has just taken its seat, and waits no longer than is normal. */
+  readonly isPreparing?: true;
   /** Set if it refuses to sign, or does not answer. */
   readonly isDown?: true;
   /** The validator's newest transaction. */
   readonly seen?: Seen;
 }
+
+/** The state that pages show for a seat with `isPreparing`. */
+export const PREPARING = "takes office";
 
 /** A candidate without a seat that is down, or missed a deadline of the newest ceremonies and has sent nothing since. */
 export interface SilentCandidate {
@@ -73,6 +80,8 @@ export interface Health {
   readonly words: string;
   /** The first step that an operator should take about the problem. */
   readonly remedy?: string;
+  /** Why the mesh cannot sign. It is not certain if it rests on missed duties, or on the explorer's own node. */
+  readonly obstacle?: { readonly reason: string; readonly isCertain: boolean };
   /** Worst first. */
   readonly findings: readonly Finding[];
   /** Time of the evaluation, seconds since 1970. */
@@ -112,6 +121,8 @@ export interface Overview {
     readonly margin: number;
     /** End of its term, seconds since 1970; undefined if the term does not end. */
     readonly until?: number;
+    /** When the weights for the next committee were locked; undefined until then. */
+    readonly rotationBegan?: number;
     /** Duration of the rotation by which it took office; undefined if there was none. */
     readonly handoverSeconds?: number;
     readonly source: Source;

@@ -6,6 +6,7 @@ import { presentViews, useData } from "../../web/data.js";
 import { ether } from "../../web/format.js";
 import { Badge, Card, Empty, Facts, From, Link, Loaded, Time } from "../../web/parts.js";
 import { type Column, Table } from "../../web/table.js";
+import { isNobody } from "../../wording.js";
 import type { CandidateMeasured, RoundOf, RoundState, SeatMeasured, ServedEpoch, ServiceOf } from "./view.js";
 
 export const STATE_TONES: Readonly<Record<RoundState, "good" | "note" | "warning">> = {
@@ -73,7 +74,8 @@ const SEATS: readonly Column<SeatMeasured>[] = [
   { title: "Participation", isNumber: true, cell: ({ participated }) => <Class value={participated} /> },
   {
     title: "Report",
-    cell: ({ reported }) => (reported ? <Badge tone="good">given</Badge> : <Badge tone="warning">missing</Badge>),
+    cell: ({ account, reported }) =>
+      isNobody(account) ? "" : <Badge tone={reported ? "good" : "warning"}>{reported ? "given" : "missing"}</Badge>,
   },
 ];
 

@@ -1,7 +1,7 @@
 /** Places the seats on a ring and the candidates below it, and decides what each one shows. */
 import { plural } from "../../web/format.js";
 import { isNobody } from "../../wording.js";
-import type { Health, Seat } from "../overview/view.js";
+import { type Health, PREPARING, type Seat } from "../overview/view.js";
 import type { Point } from "./layout.js";
 import type { Swarm, SwarmValidator } from "./view.js";
 
@@ -56,6 +56,7 @@ export function committeeOf(
   };
   const seated = seats.map((one, i): ValidatorNode => {
     const { seat, account, condition, silent, words } = one;
+    const state = one.isPreparing ? PREPARING : (condition?.state ?? words);
     // An even number of seats is turned by half a step, which keeps names away from the sides.
     const angle = (2 * Math.PI * (i + (seats.length % 2 === 0 ? 0.5 : 0))) / seats.length - Math.PI / 2;
     const place = { seat, angle, x: ring.x + radius * Math.cos(angle), y: ring.y + radius * Math.sin(angle) };
@@ -64,7 +65,7 @@ export function committeeOf(
       ? { ...node, key: `seat ${seat}`, words: `Seat ${seat}: empty`, path: "/ceremonies" }
       : {
           ...node,
-          ...describe(account, `Seat ${seat}`, silent ?? (one.sound ? (condition?.state ?? words) : words), isNamed),
+          ...describe(account, `Seat ${seat}`, silent ?? (one.sound ? state : words), isNamed),
         };
   });
   const others = validators.filter(({ account }) => !seats.some((seat) => seat.account === account));

@@ -1,5 +1,6 @@
 /** Compares two epochs, whose numbers are in the URL. */
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 
 import { type Loaded as Answer, useData } from "../../web/data.js";
 import { count, span } from "../../web/format.js";
@@ -29,19 +30,12 @@ export function Epochs({ newest, place }: { newest: number; place: ListParameter
   const [one, two] = [chosen("first", Math.max(1, newest - 1)), chosen("second", newest)];
   const first = useData<EpochTrend>(`/trends/epochs/${encodeURIComponent(one)}`);
   const second = useData<EpochTrend>(`/trends/epochs/${encodeURIComponent(two)}`);
+  // Fix both numbers, since the defaults move with each new epoch.
   const field = (name: string, title: string, value: string): JSX.Element => (
-    <label>
-      {title}{" "}
-      <input
-        type="number"
-        min={1}
-        max={newest}
-        value={value}
-        onChange={({ currentTarget }) => {
-          if (currentTarget.checkValidity()) place.set({ [name]: currentTarget.value });
-        }}
-      />
-    </label>
+    <EpochField
+      {...{ title, value, newest }}
+      onValue={(epoch) => place.set({ first: one, second: two, [name]: epoch })}
+    />
   );
   return (
     <Card title="Two epochs">
@@ -50,6 +44,38 @@ export function Epochs({ newest, place }: { newest: number; place: ListParameter
       </div>
       <Both first={first} second={second} />
     </Card>
+  );
+}
+
+interface EpochFieldProps {
+  readonly title: string;
+  readonly value: string;
+  readonly newest: number;
+  readonly onValue: (epoch: string) => void;
+}
+
+/** A field that keeps what the reader types until it loses the focus, and applies each valid number at once. */
+function EpochField({ title, value, newest, onValue }: EpochFieldProps): JSX.Element {
+  const [typed, setTyped] = useState<string>();
+  const isValid = (text: string): boolean => /^[1-9]\d*$/.test(text) && Number(text) <= newest;
+  return (
+    <label>
+      {title}{" "}
+      <input
+        type="number"
+        min={1}
+        max={newest}
+        value={typed ?? value}
+        aria-invalid={!isValid(typed ?? value)}
+        // A new epoch would otherwise replace the default, and undo its selection.
+        onFocus={() => onValue(value)}
+        onInput={({ currentTarget: { value: text } }) => {
+          setTyped(text);
+          if (isValid(text)) onValue(text);
+        }}
+        onBlur={() => setTyped(undefined)}
+      />
+    </label>
   );
 }
 

@@ -64,10 +64,12 @@ export function activityIn(database: Database, intervals: Intervals): Activity[]
     const sql = `SELECT ${interval}, ${what} FROM ${table} WHERE id >= ? AND id < ? GROUP BY interval`;
     return new Map(database.all<R>(sql, first, end).map((row) => [row.interval, row]));
   };
-  const ceremonies = within<{ interval: number; count: number; seconds: number }>(
-    "count(*) AS count, avg(seconds) AS seconds",
-    "handovers",
+  // Count terms, since a committee can also take office without a ceremony.
+  const terms = within<{ interval: number; count: number }>(
+    "count(*) AS count",
+    "(SELECT id, time FROM events INDEXED BY eventsByName WHERE name = 'OfficeTaken')",
   );
+  const ceremonies = within<{ interval: number; seconds: number }>("avg(seconds) AS seconds", "handovers");
   const missed = within<{ interval: number; count: number }>("count(*) AS count", "missedDuties");
   const registered = within<{ interval: number; devices: number }>("sum(count) AS devices", "batches");
   const revoked = within<{ interval: number; devices: number }>("sum(newlyRevoked) AS devices", "drlChanges");
@@ -88,7 +90,7 @@ export function activityIn(database: Database, intervals: Intervals): Activity[]
     if (newest !== undefined) ages.push(until - newest);
     return {
       ...costsOf(costs.filter((row) => row.interval === i)),
-      ceremonies: done?.count ?? 0,
+      ceremonies: terms.get(i)?.count ?? 0,
       ...(done === undefined ? {} : { ceremonySeconds: Math.round(done.seconds) }),
       missedDuties: missed.get(i)?.count ?? 0,
       registered: registered.get(i)?.devices ?? 0,

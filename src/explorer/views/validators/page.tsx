@@ -8,6 +8,7 @@ import { HISTORY_COLUMNS, historyKey } from "../../web/history.js";
 import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Name, Time, Title, Words } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import type { DrawsOf, Explanation } from "../draws/view.js";
+import { WeightOf } from "../draws/weight.js";
 import { HealthLine, PresenceBadge, SeatBadge, usePresence } from "../overview/parts.js";
 import { Class, Service } from "../service/parts.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
@@ -178,12 +179,9 @@ function Draws({ account }: { account: string }): JSX.Element | null {
   return (
     <Card title="Draws" aside={<a href={`/epochs?account=${account}`}>All its epochs in office</a>}>
       <Loaded of={draws} what="the draws">
-        {({ weight, total, items }) => (
+        {({ items, ...weight }) => (
           <>
-            <p>
-              In the next draw it weighs {count(weight)} of {count(total)}
-              {total === 0 ? "" : ` (${((100 * weight) / total).toFixed(1)}%)`}.
-            </p>
+            <WeightOf {...weight} />
             <Table
               label="Draws"
               columns={DRAWS}

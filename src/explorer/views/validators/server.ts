@@ -8,7 +8,7 @@ import { VALIDATOR, oneOf } from "../../parameters.js";
 import { notFound } from "../../query.js";
 import { type EventRow, argsOf, newest, newestAbout, newestBy, seenIn, sourceOf, textOf } from "../../records.js";
 import type { ViewContext, ViewServer } from "../../view.js";
-import { short } from "../../wording.js";
+import { plural, short } from "../../wording.js";
 import { ether, offenceName } from "../../words.js";
 import { isRated } from "../service/table.js";
 import { deviceOfOperator } from "../../../base/statements/device-operator.js";
@@ -91,7 +91,8 @@ export function partIn(database: Database, account: string, detail: CeremonyStor
   const one = newestAttempt?.participants.find((participant) => participant.account === account);
   const dealer = newestAttempt?.dealers.find((participant) => participant.account === account);
   const fined = failures.reduce((sum, { cost }) => sum + BigInt(cost), 0n);
-  const often = failures.length > 1 ? `, ${failures.length} failures in ${list.length} attempts` : "";
+  const attempts = list.filter((attempt) => attempt.failures.some((one) => one.account === account)).length;
+  const often = failures.length > 1 ? `, ${failures.length} failures in ${plural(attempts, "attempt")}` : "";
   const paid = fined === 0n ? "" : `, which cost ${ether(fined.toString())}`;
   const bad = failure === undefined ? "" : `${failure.words}${often}${paid}`;
   if (one !== undefined || dealer !== undefined) {
