@@ -5,8 +5,11 @@ import { expect } from "chai";
 import { getBytes, hexlify } from "ethers";
 import { network } from "hardhat";
 
+import { freePorts } from "../../src/base/net/free-ports.js";
+import { startSideServer } from "../../src/base/net/side-server.js";
 import type { TlsIdentity } from "../../src/base/net/tls-identity.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
+import { createMetrics } from "../../src/base/runtime/metrics.js";
 import { KeyFolder } from "../../src/custody/client/key-folder.js";
 import { ReputationStore } from "../../src/custody/client/reputation-store.js";
 import { KeyTree } from "../../src/custody/core/key-tree.js";
@@ -16,11 +19,12 @@ import { x25519PublicKey } from "../../src/custody/core/age-format.js";
 import { type ExplorerOptions, type RunningExplorer, startExplorer } from "../../src/explorer/explorer.js";
 import type { Page } from "../../src/explorer/lines.js";
 import type { ContractLine } from "../../src/explorer/views/contracts/view.js";
-import type { KeyLine, KeyTotals, KnownStandings } from "../../src/explorer/views/keys/view.js";
+import type { KeyLine, KeyTotals, KeyVersion, KnownStandings } from "../../src/explorer/views/keys/view.js";
 import { swarmkeepInProcess } from "../cli/in-process.js";
 import { post, updateOf, withDirectory } from "../contracts/key-directory-fixture.js";
 import { PARAMETERS, type Mesh, registrationOf, secretOf } from "../contracts/mesh.js";
 import { inventedRecord } from "../custody/core/directory-fixture.js";
+import { eventually } from "../e2e/waiting.js";
 import { Proxy } from "../ledger/support/proxy.js";
 import { type Served, serve } from "../ledger/support/serve.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
@@ -122,11 +126,32 @@ describe("the explorer's keys in custody", () => {
     }
   });
 
+  it("show which custodians left and joined with each version", async () => {
+    const { customer, keyId, custodians } = first.plan;
+    const { items } = await get<Page<KeyVersion>>(`/key-versions/${hexlify(customer)}/${hexlify(keyId)}`);
+    expect(items.map(({ change }) => change)).to.deep.equal([
+      {
+        left: [{ pin: hexlify(custodians[0]!.pin), shares: 2 }],
+        joined: [{ pin: hexlify(member), shares: 2, validator: account.toLowerCase() }],
+        isSharingNew: false,
+        isPolicyNew: false,
+      },
+      undefined,
+    ]);
+  });
+
   describe("with a customer's folder", () => {
     const pathOf = ({ plan }: KeyRecord): string => `/key-standings/${hexlify(plan.customer)}/${hexlify(plan.keyId)}`;
     let folder: KeyFolder;
     let trust: ReputationStore;
     let own: RunningExplorer;
+    /** The side port of the validator that is the first custodian. */
+    let side: Awaited<ReturnType<typeof startSideServer>>;
+    let sidePort: number;
+    const startSide = async (): Promise<void> => {
+      const health = () => ({ ok: true, account, state: "signs" });
+      side = await startSideServer({ port: sidePort, metrics: createMetrics(false), health });
+    };
     let key: string;
     let pins: Uint8Array[];
 
@@ -148,7 +173,10 @@ describe("the explorer's keys in custody", () => {
       folder = new KeyFolder(await scratchFolder(), {} as TlsIdentity);
       await folder.write("deploy", { record: first, pending: undefined, unfinished: undefined });
       pins = second.plan.custodians.map(({ pin }) => pin);
-      own = await start(await directory.getAddress(), { customerFolder: folder.path });
+      [sidePort = 0] = await freePorts(1);
+      await startSide();
+      const metrics = [`http://127.0.0.1:${sidePort}/metrics`];
+      own = await start(await directory.getAddress(), { customerFolder: folder.path, metrics });
       key = String(own.keysUrl?.split("/keys#key=")[1]);
       await untilIndexed(own, mesh.on.ethers.provider);
     });
@@ -161,6 +189,7 @@ describe("the explorer's keys in custody", () => {
     });
     after(async () => {
       await own.close();
+      await side.close();
       await removeScratchFolders();
     });
 
@@ -188,6 +217,14 @@ describe("the explorer's keys in custody", () => {
       expect((await ask(second)).custodians[3]).to.include({ pin: hexlify(member), isAboveFloor: false });
     });
 
+    it("does not choose a custodian while it is down", async () => {
+      await side.close();
+      await eventually("others are chosen", async () => expect(await chosen()).to.deep.equal([1, 2, 3])).finally(
+        startSide,
+      );
+      await eventually("it is chosen again", async () => expect(await chosen()).to.deep.equal([0, 1]));
+    });
+
     it("moves a slow custodian out of the chosen set on a key's open page", async function () {
       skipWithoutBrowser(this);
       const browser = await startBrowser();
@@ -204,6 +241,11 @@ describe("the explorer's keys in custody", () => {
         await trust.save();
         await mesh.on.provider.request({ method: "evm_mine" });
         await shows(/✓ chosen.*10 ms.*✓ chosen.*30 ms.*fallback.*40 ms.*fallback.*130 ms/s);
+        await shows(/Versions.*repair or move\s+left: 0x\S+ \(not a validator\)\s+joined: 0x.*created/s);
+        await side.close();
+        await eventually("it is down", async () => expect(await chosen()).not.to.include(0));
+        await mesh.on.provider.request({ method: "evm_mine" });
+        await shows(/3 of 4 custodians.*chosen.*chosen.*chosen.*down/s).finally(startSide);
         expect([await overflow(page), await accessProblems(page), complaints]).to.deep.equal([0, [], []]);
       } finally {
         await browser.close();

@@ -5,9 +5,16 @@ import type { Loaded } from "../../web/data.js";
 import { count, plural } from "../../web/format.js";
 import { Badge, Card, Digest, Failed, Link, Loading, Marked } from "../../web/parts.js";
 import { type Column, Table } from "../../web/table.js";
-import type { CustodianLine, KeyLine, KeyStandings, KnownStandings, StandingLine, UnknownStandings } from "./view.js";
+import type {
+  CurrentKey,
+  CustodianLine,
+  KeyStandings,
+  KnownStandings,
+  StandingLine,
+  UnknownStandings,
+} from "./view.js";
 
-export function Custodians({ line, standings }: { line: KeyLine; standings: Loaded<KeyStandings> }): JSX.Element {
+export function Custodians({ line, standings }: { line: CurrentKey; standings: Loaded<KeyStandings> }): JSX.Element {
   const { value, error } = standings;
   return (
     <Card title="Custodians">
@@ -42,26 +49,35 @@ const REMEDIES: Readonly<Record<UnknownStandings["unknown"], string>> = {
 
 const SHARES: Column<CustodianLine> = { title: "Shares", isNumber: true, width: 0.6, cell: ({ shares }) => shares };
 
-const LISTED: readonly Column<CustodianLine>[] = [
+type Listing = CustodianLine & { readonly isDown: boolean };
+
+const listingsOf = ({ custodians, down }: CurrentKey): Listing[] =>
+  custodians.map((one) => ({ ...one, isDown: down.includes(one.pin) }));
+
+const DOWN = <Badge tone="bad">down</Badge>;
+
+const LISTED: readonly Column<Listing>[] = [
   {
     title: "Custodian",
     width: 1.6,
-    cell: ({ validator }) =>
+    cell: ({ validator, isDown }) =>
       validator === undefined ? (
         <span class="quiet">not a validator</span>
       ) : (
-        <Link kind="validator" value={validator} />
+        <span>
+          <Link kind="validator" value={validator} /> {isDown ? DOWN : null}
+        </span>
       ),
   },
   { title: "TLS key (SHA-256)", width: 1.6, cell: ({ pin }) => <Digest value={pin} /> },
   SHARES,
 ];
 
-function Listed({ line }: { line: KeyLine }): JSX.Element {
-  return <Table label="Custodians" columns={LISTED} keyOf={({ pin }) => pin} items={line.custodians} />;
+function Listed({ line }: { line: CurrentKey }): JSX.Element {
+  return <Table label="Custodians" columns={LISTED} keyOf={({ pin }) => pin} items={listingsOf(line)} />;
 }
 
-type Row = CustodianLine & StandingLine;
+type Row = Listing & StandingLine;
 
 const UNMEASURED = <span class="quiet">not measured</span>;
 
@@ -85,9 +101,9 @@ const RATED: readonly Column<Row>[] = [
   {
     title: "Choice",
     width: 1.1,
-    cell: ({ isChosen, isAboveFloor }) => (
+    cell: ({ isChosen, isAboveFloor, isDown }) => (
       <>
-        {isChosen ? <Badge tone="good">✓ chosen</Badge> : <span class="quiet">fallback</span>}{" "}
+        {isDown ? DOWN : isChosen ? <Badge tone="good">✓ chosen</Badge> : <span class="quiet">fallback</span>}{" "}
         {isAboveFloor ? null : <Badge tone="warning">below the floor</Badge>}
       </>
     ),
@@ -114,22 +130,37 @@ const RATED: readonly Column<Row>[] = [
   },
 ];
 
-function Rated({ line, standings }: { line: KeyLine; standings: KnownStandings }): JSX.Element {
+function Rated({ line, standings }: { line: CurrentKey; standings: KnownStandings }): JSX.Element {
   const { needed, isDelegated } = standings;
   // The two answers may be of different versions for a moment.
   const rows = standings.custodians.flatMap((standing) =>
-    line.custodians.filter(({ pin }) => pin === standing.pin).map((listed) => ({ ...listed, ...standing })),
+    listingsOf(line)
+      .filter(({ pin }) => pin === standing.pin)
+      .map((listed) => ({ ...listed, ...standing })),
   );
-  const chosen = rows.filter(({ isChosen }) => isChosen).length;
+  const chosen = rows.filter(({ isChosen, isDown }) => isChosen && !isDown).length;
+  const down = rows.filter(({ isDown }) => isDown).length;
+  const available = rows.reduce((sum, { shares, isDown }) => sum + (isDown ? 0 : shares), 0);
   return (
     <>
       <p>
-        An operation needs {plural(needed, "share")}. The client would now ask{" "}
-        <strong>
-          {chosen} of {plural(rows.length, "custodian")}
-        </strong>
-        : the smallest set that it expects to answer first, among those above its floor of trust and bandwidth. If one
-        is late, it asks the next in this list.
+        An operation needs {plural(needed, "share")}.{" "}
+        {available < needed ? (
+          <strong class="late">
+            The key cannot be used now: with {plural(down, "custodian")} down, only{" "}
+            {plural(available, "share is", "shares are")} left.
+          </strong>
+        ) : (
+          <>
+            The client would now use{" "}
+            <strong>
+              {chosen} of {plural(rows.length, "custodian")}
+            </strong>
+            : the smallest set that it expects to answer first, among those above its floor of trust and bandwidth. If
+            one is late, it asks the next in this list.
+            {down === 0 ? "" : " It may first try one that is down, since it learns of that only by asking."}
+          </>
+        )}
         {isDelegated ? " This client usually has a custodian coordinate, which chooses by its own measurements." : ""}
       </p>
       <Table label="Custodians" columns={RATED} keyOf={({ pin }) => pin} items={rows} />

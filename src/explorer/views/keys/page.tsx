@@ -3,11 +3,11 @@ import type { JSX } from "preact";
 import { useData, useTable } from "../../web/data.js";
 import { plural, short } from "../../web/format.js";
 import { ContractEvents } from "../../web/lines.js";
-import { Card, Digest, Empty, Facts, From, Hex, Link, Loaded, Marked, Title } from "../../web/parts.js";
+import { Badge, Card, Digest, Empty, Facts, From, Hex, Link, Loaded, Marked, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable } from "../../web/table.js";
 import { Custodians } from "./custodians.js";
-import type { KeyLine, KeyStandings, KeyTotals } from "./view.js";
+import type { CurrentKey, CustodianLine, KeyLine, KeyStandings, KeyTotals, KeyVersion } from "./view.js";
 
 export function Page({ path, parameters }: PageProps): JSX.Element {
   const { customer = "", key = "" } = parameters;
@@ -72,21 +72,58 @@ function All(): JSX.Element {
   );
 }
 
-const VERSIONS: readonly Column<KeyLine>[] = [
+function Custodian({ one: { validator, pin } }: { one: CustodianLine }): JSX.Element {
+  return validator === undefined ? (
+    <>
+      <Digest value={pin} /> <span class="quiet">(not a validator)</span>
+    </>
+  ) : (
+    <Link kind="validator" value={validator} />
+  );
+}
+
+function Change({ change, version }: KeyVersion): JSX.Element {
+  if (change === undefined) return <span class="quiet">{version === 1 ? "created" : "first listed"}</span>;
+  const { joined, left, isSharingNew, isPolicyNew } = change;
+  const moves = [...left.map((one) => ["left", one] as const), ...joined.map((one) => ["joined", one] as const)];
+  const others = [isSharingNew && "new threshold or shares", isPolicyNew && "new policy"].filter(Boolean).join(", ");
+  if (moves.length === 0) return <>{others || "same custodians and policy"}</>;
+  return (
+    <span>
+      {left.length > 0 && joined.length > 0 ? <Badge tone="note">repair or move</Badge> : null} {others}
+      {moves.map(([verb, one]) => (
+        <span key={one.pin} class="block">
+          {verb}: <Custodian one={one} />
+        </span>
+      ))}
+    </span>
+  );
+}
+
+const VERSIONS: readonly Column<KeyVersion>[] = [
   { title: "Version", width: 0.6, cell: ({ version }) => version },
-  { title: "Uses", width: 1.2, cell: sharing },
-  { title: "Custodians", isNumber: true, width: 0.8, cell: ({ custodians }) => custodians.length },
+  { title: "Change", width: 2.6, cell: (line) => <Change {...line} /> },
+  { title: "Uses", width: 1.3, cell: sharing },
+  { title: "Custodians", isNumber: true, width: 0.9, cell: ({ custodians }) => custodians.length },
   { title: "Policy", width: 1.2, cell: ({ policy }) => <Digest value={policy} /> },
   { title: "Record", width: 1.2, cell: ({ record }) => <Digest value={record} /> },
-  { title: "Listed by", width: 1.1, cell: ({ source }) => <Link kind="transaction" value={source.hash} /> },
+  {
+    title: "Listed",
+    width: 1.2,
+    cell: ({ source }) => (
+      <a href={`/transactions/${source.hash}`}>
+        <Time at={source.time} ago />
+      </a>
+    ),
+  },
 ];
 
 function One({ customer, keyId }: { customer: string; keyId: string }): JSX.Element {
   const path = [customer, keyId].map(encodeURIComponent).join("/");
-  const key = useData<KeyLine>(`/keys/${path}`, "blocks");
+  const key = useData<CurrentKey>(`/keys/${path}`, "blocks");
   const standings = useData<KeyStandings>(`/key-standings/${path}`, "blocks");
   const name = standings.value !== undefined && "name" in standings.value ? standings.value.name : short(keyId);
-  const versions = useTable<KeyLine>(`/key-versions/${path}`, { freshness: "blocks", prefix: "versions" });
+  const versions = useTable<KeyVersion>(`/key-versions/${path}`, { freshness: "blocks", prefix: "versions" });
   return (
     <>
       <Title kind="Key in custody">{name}</Title>
@@ -112,6 +149,10 @@ function One({ customer, keyId }: { customer: string; keyId: string }): JSX.Elem
         )}
       </Loaded>
       <Card title="Versions">
+        <p class="quiet">
+          The public key is the same in all versions. Custodians repair a key by replacing a faulty one, and its
+          customer can move it to others. The ledger shows both in the same way.
+        </p>
         <LongTable label="Versions" columns={VERSIONS} keyOf={({ id }) => id} list={versions} />
       </Card>
     </>

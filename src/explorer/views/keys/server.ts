@@ -7,11 +7,12 @@ import { matching } from "../../parameters.js";
 import { type Query, notFound } from "../../query.js";
 import { sourceOf } from "../../records.js";
 import { storedJson } from "../../stored-json.js";
-import type { ViewServer } from "../../view.js";
+import type { ViewContext, ViewServer } from "../../view.js";
+import { outagesOf } from "../overview/outages.js";
 import { validatorWithPin } from "../validators/table.js";
 import { standingsIn } from "./standings.js";
 import { type KeyRow, TABLES, applyToKeys, forgetKeysAbove } from "./table.js";
-import { type KeyLine, type KeyStandings, type KeyTotals, manifest } from "./view.js";
+import { type CurrentKey, type KeyLine, type KeyStandings, type KeyTotals, type KeyVersion, manifest } from "./view.js";
 
 /** Maximum number of keys in the result of a search: several customers can use one id. */
 const FOUND = 5;
@@ -44,12 +45,35 @@ function lineOf(database: Database, row: KeyRow): KeyLine {
   return { id, customer, keyId, version, kind, publicKey, threshold, custodians, policy, record, source };
 }
 
-function currentKey(database: Database, query: Query): KeyLine {
+function versionOf(database: Database, row: KeyRow): KeyVersion {
+  const line = lineOf(database, row);
+  const sql = "SELECT * FROM custodyKeys WHERE customer = ? AND keyId = ? AND id < ? ORDER BY id DESC LIMIT 1";
+  const previous = database.get<KeyRow>(sql, row.customer, row.keyId, row.id);
+  if (previous === undefined) return line;
+  const before = lineOf(database, previous);
+  const sharesIn = ({ custodians }: KeyLine, pin: string): number | undefined =>
+    custodians.find((one) => one.pin === pin)?.shares;
+  const change = {
+    joined: line.custodians.filter(({ pin }) => sharesIn(before, pin) === undefined),
+    left: before.custodians.filter(({ pin }) => sharesIn(line, pin) === undefined),
+    isSharingNew:
+      line.threshold !== before.threshold ||
+      line.custodians.some(({ pin, shares }) => (sharesIn(before, pin) ?? shares) !== shares),
+    isPolicyNew: line.policy !== before.policy,
+  };
+  return { ...line, change };
+}
+
+function currentKey({ database, health }: ViewContext, query: Query): CurrentKey {
   const [customer, key] = [query.hex("customer"), query.hex("key")];
   const sql = "SELECT * FROM custodyKeys WHERE customer = ? AND keyId = ? AND until IS NULL";
   const row = database.get<KeyRow>(sql, customer, key);
   if (row === undefined) throw notFound(`key ${key} of this customer`);
-  return lineOf(database, row);
+  const line = lineOf(database, row);
+  // A validator that does not sign for the mesh still serves its custody keys.
+  const { byAccount } = outagesOf(database, health?.reports() ?? []);
+  const down = line.custodians.filter(({ validator = "" }) => byAccount.get(validator)?.isAway);
+  return { ...line, down: down.map(({ pin }) => pin) };
 }
 
 export const view: ViewServer = {
@@ -84,31 +108,31 @@ export const view: ViewServer = {
       about: "The current version of a key in custody",
       missing: "the directory has no such key",
       parameters: KEY,
-      answer: ({ database }, query): KeyLine => currentKey(database, query),
+      answer: (context, query): CurrentKey => currentKey(context, query),
     },
     {
       path: "/key-standings/:customer/:key",
       about: "Trust, latency and bandwidth of a key's custodians, with `--customer-data` and the access key",
       missing: "the directory has no such key",
       parameters: KEY,
-      async answer({ database, customer }, query): Promise<KeyStandings> {
-        const key = currentKey(database, query);
+      async answer(context, query): Promise<KeyStandings> {
+        const [{ customer }, key] = [context, currentKey(context, query)];
         if (customer === undefined) return { unknown: "no-folder" };
         return customer.folder === undefined ? { unknown: "no-access-key" } : standingsIn(customer.folder, key);
       },
     },
     {
       path: "/key-versions/:customer/:key",
-      about: "All versions of a key in custody",
+      about: "All versions of a key in custody, each with the custodians that joined and left",
       parameters: KEY,
       list: {},
-      answer: ({ database }, query): Page<KeyLine> =>
-        readPage<KeyRow, KeyLine>(database, query, {
+      answer: ({ database }, query): Page<KeyVersion> =>
+        readPage<KeyRow, KeyVersion>(database, query, {
           sql: "SELECT * FROM custodyKeys WHERE customer = ? AND keyId = ?",
           values: [query.hex("customer"), query.hex("key")],
           key: "id",
           counts: "rows",
-          item: (row) => lineOf(database, row),
+          item: (row) => versionOf(database, row),
         }),
     },
   ],

@@ -38,6 +38,23 @@ export interface KeyLine {
   readonly source: Source;
 }
 
+/** A version of a key, and how it differs from the previous one on the ledger. */
+export interface KeyVersion extends KeyLine {
+  /** Undefined for the first version that the ledger lists. */
+  readonly change?: {
+    readonly joined: readonly CustodianLine[];
+    readonly left: readonly CustodianLine[];
+    /** Whether the threshold, or the shares of a custodian that stayed, changed. */
+    readonly isSharingNew: boolean;
+    readonly isPolicyNew: boolean;
+  };
+}
+
+export interface CurrentKey extends KeyLine {
+  /** Pins of the custodians that are validators and do not answer the explorer. */
+  readonly down: readonly string[];
+}
+
 export interface KeyTotals {
   readonly keys: number;
   readonly customers: number;
@@ -54,7 +71,7 @@ export interface StandingLine {
   readonly latency: number | undefined;
   /** Bytes a second; undefined if not measured. */
   readonly bandwidth: number | undefined;
-  /** Whether it belongs to the minimal set that the client would ask now. */
+  /** Whether it belongs to the minimal set that would serve the client now. A custodian that is down does not. */
   readonly isChosen: boolean;
   /** Whether its trust and bandwidth suffice. Other custodians are asked last. */
   readonly isAboveFloor: boolean;
@@ -67,7 +84,7 @@ export interface KnownStandings {
   readonly needed: number;
   /** Whether the client has a custodian coordinate its operations, which then selects by its own measurements. */
   readonly isDelegated: boolean;
-  /** In the order in which the client would ask them. */
+  /** In the order in which the client would ask them; those that are down come last. */
   readonly custodians: readonly StandingLine[];
 }
 
