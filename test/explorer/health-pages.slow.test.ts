@@ -109,7 +109,7 @@ describe("the explorer's pages about health and epochs", () => {
   it("show an epoch's key, its empty seat, who took no seat, and why office went back", async () => {
     await open("/epochs/2");
     await shows(
-      /seat 7 empty seat[^]+0x000000…0007[^]+?took no seat it did not accept in time[^]+stake × quality × reputation/,
+      /seat 7 is empty[^]+0x000000…0007[^]+?took no seat it did not accept in time[^]+stake × quality × reputation/,
     );
     expect(await page.locator(`a[href$="0x${"0".repeat(40)}"]`).count()).to.equal(0);
     await open("/epochs/3");

@@ -162,5 +162,6 @@ describe("epochs and their seats in the explorer", () => {
     stage = await openStage(mesh.advance(T + 355, ["ceremony", "Dealings", attempt]));
     const { parts } = await stage.answer<ValidatorDetail>("/validators/:account", { account: accountOf(2) });
     expect(parts[0]?.words).to.match(/, 2 failures in 1 attempt$/);
+    expect(parts[0]?.seat, "it only had to deal").to.equal(0);
   });
 });

@@ -92,7 +92,9 @@ function Step({ bar: { duty, start, end, state, uncounted, source } }: { bar: Ba
   if (state === "missed" || source === undefined) return <Badge tone="bad">not {DID[duty]}</Badge>;
   return (
     <>
-      <a href={`/transactions/${source.hash}`}>{DID[duty]}</a> +{span((end ?? start) - start)}
+      <span class="unbroken">
+        <a href={`/transactions/${source.hash}`}>{DID[duty]}</a> +{span((end ?? start) - start)}
+      </span>
       {uncounted === undefined ? null : <span class="quiet"> (not counted: {uncounted})</span>}
     </>
   );

@@ -5,6 +5,7 @@ import { count, span } from "../../web/format.js";
 import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Time, Title } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import { type Column, LongTable, Table } from "../../web/table.js";
+import { isNobody } from "../../wording.js";
 import { Rotation } from "../overview/parts.js";
 import type { Overview } from "../overview/view.js";
 import { Measured } from "../service/parts.js";
@@ -50,7 +51,7 @@ const COLUMNS: readonly Column<EpochLine>[] = [
     title: "Seats",
     isNumber: true,
     width: 0.8,
-    cell: ({ seats, emptySeats }) => (emptySeats === 0 ? seats : `${seats}, ${emptySeats} empty`),
+    cell: ({ seats, emptySeats }) => (emptySeats === 0 ? seats : `${seats - emptySeats} of ${seats}`),
   },
   {
     title: "Ceremony",
@@ -118,7 +119,7 @@ function One({ epoch }: { epoch: string }): JSX.Element {
                       office.committee.map((account, i) => (
                         <span key={i} class="block">
                           <span class="quiet">seat {i + 1}</span>{" "}
-                          <Link kind="validator" value={account} label={account} />
+                          {isNobody(account) ? "is empty" : <Link kind="validator" value={account} label={account} />}
                         </span>
                       )),
                     ],

@@ -50,7 +50,7 @@ function NextRotation({
 }): JSX.Element {
   const isStopped = useHealth()?.health.obstacle?.isCertain === true;
   if (rotationBegan === undefined && until === undefined) return <>No rotation is scheduled in this mesh.</>;
-  if (isStopped) return <>No rotation can complete while the mesh cannot sign: epoch {epoch} lasts until then.</>;
+  if (isStopped) return <>No rotation can complete while the mesh cannot sign, so epoch {epoch} goes on.</>;
   if (rotationBegan !== undefined)
     return (
       <>

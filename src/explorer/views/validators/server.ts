@@ -103,10 +103,9 @@ export function partIn(database: Database, account: string, detail: CeremonyStor
       ...(one?.acknowledged === undefined ? [] : ["acknowledged its shares"]),
     ];
     const words = [...(did.length === 0 ? [] : [did.join(", ")]), ...(bad === "" ? [] : [bad])].join("; ");
-    const seat = one?.seat ?? dealer?.seat ?? 0;
-    return { ...of, seat, words: words === "" ? "nothing yet" : words, failed: failure !== undefined };
+    return { ...of, seat: one?.seat ?? 0, words: words === "" ? "nothing yet" : words, failed: failure !== undefined };
   }
-  if (failure !== undefined) return { ...of, seat: failure.seat, words: bad, failed: true };
+  if (failure !== undefined) return { ...of, seat: 0, words: bad, failed: true };
   return { ...of, seat: 0, words: `not invited: ${whyNot(database, account, detail, seats)}`, failed: false };
 }
 

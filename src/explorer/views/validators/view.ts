@@ -45,6 +45,7 @@ export interface Slash {
 export interface CeremonyPart {
   readonly ceremony: string;
   readonly attempt: number;
+  /** Its seat in the ceremony's new committee; 0 for none. */
   readonly seat: number;
   readonly words: string;
   /** Whether the validator failed a duty. */
