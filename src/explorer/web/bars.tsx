@@ -4,7 +4,7 @@ import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 
-import { theme } from "./settings.js";
+import { isSystemDark, theme } from "./settings.js";
 
 const HEIGHT = 200;
 const DAY = 86_400;
@@ -29,7 +29,7 @@ export function thousands(value: number): string {
 
 export function Bars({ label, points, step, format, isWhole = false }: BarsProps): JSX.Element {
   const place = useRef<HTMLDivElement>(null);
-  const chosen = theme.value;
+  const [chosen, isDark] = [theme.value, isSystemDark.value];
   // Serialise the points, so that the chart is redrawn only if their values change. Callers create a new array on each
   // render.
   const shown = JSON.stringify(points);
@@ -90,6 +90,6 @@ export function Bars({ label, points, step, format, isWhole = false }: BarsProps
       observer.disconnect();
       chart.destroy();
     };
-  }, [shown, chosen, step]);
+  }, [shown, chosen, isDark, step]);
   return <div ref={place} class="chart" role="img" aria-label={`${label}, the same as in the table below`} />;
 }

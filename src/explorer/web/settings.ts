@@ -26,6 +26,11 @@ function remember(name: string, value: string): void {
 export const zone = signal<Zone>(remembered("zone", ["local", "utc"], "local"));
 export const theme = signal<Theme>(remembered("theme", ["system", "light", "dark"], "system"));
 
+const darkSystem = matchMedia("(prefers-color-scheme: dark)");
+/** The system's colour scheme, for drawings that cannot follow the style sheet. */
+export const isSystemDark = signal(darkSystem.matches);
+darkSystem.addEventListener("change", ({ matches }) => (isSystemDark.value = matches));
+
 function applyTheme(value: Theme): void {
   if (value === "system") delete document.documentElement.dataset["theme"];
   else document.documentElement.dataset["theme"] = value;
