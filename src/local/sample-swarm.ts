@@ -48,7 +48,9 @@ interface Device extends FleetDevice {
  * @throws SwarmkeepError `mesh-not-running`, `swarm-running`, `bad-number`
  * @example
  * ```ts
- * await runSampleSwarm(folder, { devices: 2, signal: AbortSignal.timeout(5_000) });
+ * const signal = AbortSignal.timeout(5_000);
+ * await runSampleSwarm(folder, { devices: 2, signal });
+ * await runSampleSwarm(folder, { devices: 201, signal }); // throws "bad-number"
  * ```
  */
 export async function runSampleSwarm(folder: string, options: SampleSwarmOptions): Promise<void> {
