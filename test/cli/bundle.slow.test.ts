@@ -41,7 +41,7 @@ describe("the bundled program", () => {
 
   it("loads a device's commands without blst and the optional packages, and refuses those of servers", async () => {
     const folder = await scratchFolder();
-    for (const path of ["package.json", "dist/src/cli", "dist/src/program"])
+    for (const path of ["package.json", "dist/src/cli", "dist/src/program", "dist/src/base/statements/errors.js"])
       cpSync(path, join(folder, path), { recursive: true });
     const helpOf = (group: string) => run(process.execPath, [join(folder, "dist/src/cli/main.js"), group, "--help"]);
     for (const group of ["device", "cert", "message", "drl", "anonymous", "context"])
