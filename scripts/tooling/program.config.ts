@@ -2,7 +2,7 @@
  * Bundles the two commands, which would otherwise spend half of their time on loading up to 900 files. The bundle
  * replaces the compiler's entries in `dist/src/cli`, and its other files are in `dist/src/program`: at the same depth,
  * so that addresses such as `../cli/main.js` stay valid. The library of local meshes, which runs these commands' code in
- * Hardhat's process, is a further entry.
+ * Hardhat's process, and the processes that it starts are further entries.
  *
  * The code is not minified. Stack traces have the names of functions, and a comment above each module names its source.
  */
@@ -24,7 +24,16 @@ const BLST = path("src/base/runtime/blst.ts");
 
 /** Stays outside, so that the errors of the bundled library are instances of the class that the other libraries export. */
 const ERRORS = "src/base/statements/errors";
-const LIBRARY = path("src/local/library.ts");
+const COMMANDS = ["src/cli/main.ts", "src/cli/age-plugin.ts"].map(path);
+/** The entries of the processes that a local mesh starts. */
+const LOCAL_PROGRAMS = ["src/local/host-main.ts", "src/local/sample-main.ts"].map(path);
+/** The modules of `swarmkeep/local`. */
+const LOCAL_LIBRARIES = ["src/local/library.ts", "src/local/sample-swarm.ts"].map(path);
+
+function folderOf(entry: string): string {
+  if (COMMANDS.includes(entry)) return "cli";
+  return LOCAL_PROGRAMS.includes(entry) ? "local" : "program";
+}
 
 const isOfEthers = (id: string): boolean => id.includes("/node_modules/ethers/");
 
@@ -43,16 +52,17 @@ const sharedErrors: Plugin = {
   },
 };
 
-/** Replaces the compiler's `library.js` by a module with the same exports from the bundle. */
-const bundledLibrary: Plugin = {
-  name: "bundled-library",
+/** Replaces the compiler's files of the libraries by modules with the same exports from the bundle. */
+const bundledLibraries: Plugin = {
+  name: "bundled-libraries",
   generateBundle(_, files) {
-    const entry = Object.values(files).find((file) => file.type === "chunk" && file.facadeModuleId === LIBRARY);
-    if (entry?.type !== "chunk") throw new Error("the bundle lacks the library of local meshes");
-    const source = `import { loadBundledLibrary } from "./bundle-loader.js";
-export const { ${entry.exports.join(", ")} } = loadBundledLibrary();
+    for (const file of Object.values(files)) {
+      if (file.type !== "chunk" || !file.isEntry || !LOCAL_LIBRARIES.includes(file.facadeModuleId ?? "")) continue;
+      const source = `import { loadBundled } from "./bundle-loader.js";
+export const { ${file.exports.join(", ")} } = loadBundled("${file.name}");
 `;
-    this.emitFile({ type: "asset", fileName: "src/local/library.js", source });
+      this.emitFile({ type: "asset", fileName: `src/local/${file.name}.js`, source });
+    }
   },
 };
 
@@ -61,16 +71,16 @@ export default defineConfig({
   plugins: [
     { name: "previous-bundle", renderStart: () => rmSync(path("dist/src/program"), { recursive: true, force: true }) },
     sharedErrors,
-    bundledLibrary,
+    bundledLibraries,
   ],
   build: {
     ...libraries.build,
     license: { fileName: "src/program/licenses.md" },
     rolldownOptions: {
-      input: [path("src/cli/main.ts"), path("src/cli/age-plugin.ts"), LIBRARY],
+      input: [...COMMANDS, ...LOCAL_PROGRAMS, ...LOCAL_LIBRARIES],
       preserveEntrySignatures: "allow-extension",
       output: {
-        entryFileNames: ({ facadeModuleId }) => `src/${facadeModuleId === LIBRARY ? "program" : "cli"}/[name].js`,
+        entryFileNames: ({ facadeModuleId }) => `src/${folderOf(facadeModuleId ?? "")}/[name].js`,
         paths: { [ERRORS]: `../../${ERRORS}.js` },
         // With the hash, a process that outlives an update cannot mix the files of two builds.
         chunkFileNames: "src/program/[name].[hash].js",

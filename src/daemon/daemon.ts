@@ -21,7 +21,7 @@ import { blstBls } from "../base/runtime/blst.js";
 import { type Clock, seconds, systemClock } from "../base/runtime/clock.js";
 import type { DataFolder } from "../base/runtime/data-folder.js";
 import type { Logger } from "../base/runtime/log.js";
-import { MemoryRelease, YoungGeneration, limitHeapGrowth } from "../base/runtime/memory.js";
+import { memorySaver } from "../base/runtime/memory.js";
 import type { MeshFile } from "../base/runtime/mesh-file.js";
 import { serverFolders, withFreeSpace } from "../base/runtime/free-space.js";
 import { type Metrics, createMetrics } from "../base/runtime/metrics.js";
@@ -67,6 +67,8 @@ export interface ValidatorOptions {
   readonly clock?: Clock;
   readonly bls?: Bls;
   readonly limits?: Partial<ServerLimits>;
+  /** Whether other validators run in this process. The memory settings and collections are then left to V8. */
+  readonly sharesProcess?: boolean;
 }
 
 export interface RunningValidator {
@@ -352,9 +354,7 @@ class Validator implements RunningValidator {
       "swarmkeep_withheld_purposes_count",
       "Purposes for which a limit or a lack of funds has stopped a transaction within the last hour",
     );
-    const memory = new MemoryRelease(this.#clock);
-    const youngGeneration = new YoungGeneration();
-    const adaptHeapGrowth = limitHeapGrowth();
+    const saveMemory = this.#options.sharesProcess ? undefined : memorySaver(this.#clock);
     let reportedKeys: bigint | undefined;
     return async (finalised) => {
       const { genesis, dissolution, disabledKeys, ceremonies } = this.#signingStatus.projection;
@@ -377,9 +377,8 @@ class Validator implements RunningValidator {
       clockAhead.set(this.#watch.clockAhead ?? 0);
       await mark.move(finalised, [...ceremonies.keys()].at(-1));
       await stepModules(modules, finalised, this.#options.log);
-      adaptHeapGrowth();
       // Startup and key ceremonies use the most memory, so collect garbage after each change of committee.
-      memory.advance(this.#signingStatus.office, youngGeneration.advance());
+      saveMemory?.(this.#signingStatus.office);
     };
   }
 

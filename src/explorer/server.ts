@@ -14,6 +14,7 @@ import { HttpError, retryAfterOf, statusOf } from "../base/net/error-body.js";
 import { formatEndpoint, isLoopback, namesLoopback } from "../base/net/endpoint.js";
 import { requestRate } from "../base/net/request-rate.js";
 import { listenError } from "../base/net/server-errors.js";
+import { WITHOUT_SCHEMAS } from "../base/net/without-schemas.js";
 import { SwarmkeepError } from "../base/statements/errors.js";
 import { hasAccessKey, newAccessKey } from "./access-key.js";
 import type { Database } from "./database.js";
@@ -130,6 +131,7 @@ export async function startExplorerServer(options: ExplorerServerOptions): Promi
     routerOptions: { maxParamLength: 100 },
     requestTimeout: 15_000,
     forceCloseConnections: true,
+    schemaController: WITHOUT_SCHEMAS,
     // The router refuses paths that cannot be decoded before any handler is called.
     frameworkErrors: (error, _request, reply) => void sendError(reply as unknown as FastifyReply, error),
   });

@@ -13,7 +13,9 @@ import { rotateLog } from "./log-rotation.js";
 
 export interface DaemonOptions {
   readonly name: string;
-  /** Arguments after `swarmkeep`. */
+  /** The file to run; `swarmkeep` by default. */
+  readonly program?: string;
+  /** Arguments after the program. */
   readonly words: readonly string[];
   readonly logFile: string;
   /** Code of the error for an unexpected exit. */
@@ -57,11 +59,11 @@ export const MAIN = fileURLToPath(new URL("../cli/main.js", import.meta.url));
 
 /** Starts the process and resolves once it reports that it is ready. @throws SwarmkeepError with the code `endCode` */
 export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess> {
-  const { name, words, logFile, signal } = options;
+  const { name, program = MAIN, words, logFile, signal } = options;
   const log = openSync(logFile, "a", 0o600);
   // Start the child in its own process group, so that ^C at a terminal reaches only this process, which then stops its
   // children in order. The child exits by itself if this process is killed.
-  const child = spawn(process.execPath, [MAIN, ...words, "--json"], {
+  const child = spawn(process.execPath, [program, ...words, "--json"], {
     stdio: ["ignore", "pipe", log, "ipc"],
     env: { ...ONE_ARENA, ...process.env, ...OWNED_ENVIRONMENT },
     detached: true,

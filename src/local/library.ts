@@ -82,6 +82,8 @@ export interface RunLocalMeshOptions {
   readonly spares?: number;
   /** Seconds until a committee is replaced, at least 60; never by default. A mesh that exists keeps its setting. */
   readonly epochSeconds?: number;
+  /** Runs all validators in one process, which starts with less work; by default each can be stopped alone. */
+  readonly oneProcess?: boolean;
   /** Sample devices, which `runSampleSwarm` runs in another process after `onReady`: 0 to 200; 0 by default. */
   readonly devices?: number;
   /** Folders with which the explorer decodes your own contracts; `artifacts` and `ignition/deployments` by default. */
@@ -206,6 +208,7 @@ export async function runLocalMesh(options: RunLocalMeshOptions): Promise<void> 
     validators,
     spares,
     epochSeconds,
+    oneProcess = false,
     artifacts = ARTIFACTS,
     deployModule,
     onReady,
@@ -215,6 +218,7 @@ export async function runLocalMesh(options: RunLocalMeshOptions): Promise<void> 
     contextOf({ data: folder, ...(context !== undefined && { context }) }),
     {
       artifacts,
+      oneProcess,
       ...(rpc !== undefined && { rpc }),
       ...(validators !== undefined && { validators: String(validators) }),
     },

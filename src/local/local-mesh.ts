@@ -323,10 +323,10 @@ async function startAll(
       return states.filter((state) => state === "active").length + leaving === members.length;
     });
     const left = leaving === 0 ? "" : `; ${leaving} of them ${leaving === 1 ? "leaves" : "leave"} the mesh`;
-    return {
-      detail: `${members.length === 1 ? "1 validator runs as a separate process" : `${members.length} validators run as separate processes`}, with a stake on the chain${left}`,
-      value: undefined,
-    };
+    const how = running.host === undefined ? "as separate processes" : "in one process";
+    const who =
+      members.length === 1 ? "1 validator runs as a separate process" : `${members.length} validators run ${how}`;
+    return { detail: `${who}, with a stake on the chain${left}`, value: undefined };
   });
 }
 

@@ -4,11 +4,14 @@ import type { Absences } from "./absences.js";
 import { approveOwnRepair } from "./local-repairs.js";
 import { supervise } from "./supervision.js";
 import { validatorFolder, validatorName } from "./validator-folders.js";
-import { type ValidatorProcess, startValidatorProcess } from "./validator-process.js";
+import type { ValidatorHost } from "./validator-host.js";
+import { type ValidatorProcess, type ValidatorProcessOptions, startValidatorProcess } from "./validator-process.js";
 import type { Workspace } from "./workspace.js";
 
 export interface RunningValidators {
   validators: ValidatorProcess[];
+  /** The process that the validators share, unless each has its own. */
+  host?: ValidatorHost | undefined;
   absences: Absences;
   /** Whether committee rotation is postponed. It is passed on to validators that are started later. */
   holdsEpoch?: boolean;
@@ -28,7 +31,7 @@ export async function startLocalValidator(
 ): Promise<ValidatorProcess> {
   const name = validatorName(number);
   const dataFolder = validatorFolder(workspace, number);
-  const started = await startValidatorProcess({
+  const options: ValidatorProcessOptions = {
     name,
     dataFolder,
     meshFile: workspace.folder.file("operator", "mesh.json"),
@@ -37,7 +40,8 @@ export async function startLocalValidator(
     signal: running.stop.signal,
     holdsEpoch: running.holdsEpoch,
     onShareRequest: (request) => void approveOwnRepair(workspace, dataFolder, request),
-  });
+  };
+  const started = await (running.host?.start(options) ?? startValidatorProcess(options));
   // Sort by name: validators become ready in any order, and users rely on the first validator's address.
   running.validators = [...running.validators.filter((one) => one !== ended), started].sort((a, b) =>
     a.name.localeCompare(b.name, "en", { numeric: true }),

@@ -84,8 +84,8 @@ export async function closeAll({ closers }: Running): Promise<void> {
 export async function stopAll(running: Running): Promise<void> {
   running.stop.abort();
   await closeAll(running);
-  const { node, explorer, gateway, custodian } = running;
-  await Promise.all([...running.validators.splice(0), gateway, custodian].map((daemon) => daemon?.stop()));
+  const { node, explorer, gateway, custodian, host } = running;
+  await Promise.all([...running.validators.splice(0), host, gateway, custodian].map((daemon) => daemon?.stop()));
   running.node = undefined;
   running.explorer = undefined;
   running.gateway = undefined;

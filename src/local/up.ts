@@ -24,6 +24,7 @@ import { type LocalMesh, bringUp, holdEpoch, together } from "./local-mesh.js";
 import { repeatShardChanges } from "./local-shards.js";
 import { keepRenewing } from "./renewals.js";
 import { LOCALHOST } from "./validator-folders.js";
+import { ValidatorHost } from "./validator-host.js";
 import { provideOwnNames, provideDeviceNames } from "./own-names.js";
 import { grantsOf } from "../committee/client/mesh-state.js";
 import { announceReady } from "./ready-file.js";
@@ -66,6 +67,7 @@ interface UpOptions extends DeviceNameOptions, OutageOption {
   readonly rootLifetime?: string;
   readonly acceptLostBlocks?: boolean;
   readonly fresh?: boolean;
+  readonly oneProcess?: boolean;
 }
 
 /** Settings of the first start, which the mesh keeps; undefined if not given. */
@@ -135,6 +137,10 @@ export function register(group: Command): void {
     .option("--rotate <time>", "time between two resharings of the group keys, such as 1d (default: never)")
     .option("--root-lifetime <time>", `for a new mesh: ${ROOT_LIFETIME}`)
     .addOption(outageOption("24h; a mesh that exists keeps its own"))
+    .option(
+      "--one-process",
+      "run all validators in one process: it starts with less work, but none can be stopped alone",
+    )
     .option("--accept-lost-blocks", "continue on a chain that has lost final blocks, and repeat the lost revocations")
     .option("--fresh", "create a new mesh; earlier data is moved aside, not deleted")
     .action(action<UpOptions>((context, options) => up(context, options)));
@@ -190,6 +196,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       const customer = await localCustomer(workspace);
       // Postpone rotation: startup needs a stable committee, and the epoch may have ended while the mesh was stopped.
       holdEpoch(running, true);
+      if (options.oneProcess) running.host = new ValidatorHost(folder.file("logs", "validators.log"));
       const registrarData = folder.file("registrar");
       const hasRegistrar = await hasDataFolder(registrarData);
       const { artifacts } = options;

@@ -46,6 +46,7 @@ import type { TlsIdentity } from "./tls-identity.js";
 import { TLS_PROFILE, type TlsProfile } from "./tls-profile.js";
 import { PreSharedKeys } from "./server-psk.js";
 import { WaitOverflow } from "./wait-overflow.js";
+import { WITHOUT_SCHEMAS } from "./without-schemas.js";
 
 export type { ErrorFormat, ServerCredentials, ServerLimits };
 
@@ -247,8 +248,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
     clientErrorHandler: (error, socket) => answerBadRequest(error, socket),
     // The router refuses a path that it cannot decode, or with too long a part, before any hook or handler.
     frameworkErrors: (error, request, reply) => void answerError(error, request, reply as unknown as FastifyReply),
-    // Supply stub schema compilers, or Fastify would load about 200 modules for its own.
-    schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
+    schemaController: WITHOUT_SCHEMAS,
     logger: false,
   });
   app.removeAllContentTypeParsers();
@@ -336,10 +336,6 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
       clearTimeout(timer);
     },
   };
-}
-
-function noSchemas(): never {
-  throw new RangeError("routes have no JSON schemas");
 }
 
 interface Serving {

@@ -121,3 +121,16 @@ export class MemoryRelease {
     this.#collect();
   }
 }
+
+/**
+ * Applies all of the above to a daemon that has the process to itself.
+ * @returns a function to be called periodically, with the `state` of `MemoryRelease`
+ */
+export function memorySaver(clock: Clock): (state: unknown) => void {
+  const [release, youngGeneration] = [new MemoryRelease(clock), new YoungGeneration()];
+  const adaptHeapGrowth = limitHeapGrowth();
+  return (state) => {
+    adaptHeapGrowth();
+    release.advance(state, youngGeneration.advance());
+  };
+}

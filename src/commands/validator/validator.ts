@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { toHex0x } from "../../base/encoding/hex.js";
 import { parseLimits } from "../../base/net/limit-settings.js";
 import { SERVER_LIMIT_RANGES } from "../../base/net/server-limits.js";
-import { parseListen, formatEndpoint } from "../../base/net/endpoint.js";
+import { parseListen } from "../../base/net/endpoint.js";
 import { parseInterfaces } from "../../base/net/mdns/links.js";
 import { openDataFolder } from "../../base/runtime/data-folder.js";
 import { parseCount } from "../../base/runtime/option-values.js";
@@ -14,12 +14,12 @@ import { limitYoungGeneration } from "../../base/runtime/memory.js";
 import { readMeshFile } from "../../base/runtime/mesh-file.js";
 import { runUntilStopped } from "../../base/runtime/signals.js";
 import { quotedText } from "../../base/statements/text.js";
+import { withValidator } from "../../daemon/folder-validator.js";
 import {
   MEMBER_FILE,
   type ValidatorSettings,
   checkSettings,
   initialiseValidator,
-  openKeys,
   readSettings,
   readTlsPin,
   writeMemberFile,
@@ -205,28 +205,14 @@ export function register(group: Command): void {
         const path = context.dataFolder(ROLE);
         const given =
           options.sidePort === undefined ? {} : { sidePort: parseCount(options.sidePort, "--side-port", 65_535, 0) };
-        const settings = { ...(await readSettings(path)), ...given };
-        const folder = await openDataFolder(path, ROLE);
-        try {
-          const keys = await openKeys(folder, await context.passphrase(path));
-          const log = createLogger({ name: ROLE });
-          // Loaded on demand: other commands do not need these modules.
-          const { startValidator } = await import("../../daemon/daemon.js");
-          const validator = await startValidator({ folder, keys, settings, mesh, log });
-          const { server, plain, est, estP256, side } = validator.listening;
-          context.print({
-            ready: true,
-            account: validator.account,
-            listening: formatEndpoint(server),
-            ...(plain === undefined ? {} : { crl: formatEndpoint(plain) }),
-            ...(est === undefined ? {} : { est: formatEndpoint(est) }),
-            ...(estP256 === undefined ? {} : { estP256: formatEndpoint(estP256) }),
-            ...(side === undefined ? {} : { side: formatEndpoint(side) }),
-          });
-          await runUntilStopped(validator);
-        } finally {
-          await folder.close();
-        }
+        const log = createLogger({ name: ROLE });
+        await withValidator(
+          { path, passphrase: () => context.passphrase(path), given, mesh, log },
+          (validator, report) => {
+            context.print(report);
+            return runUntilStopped(validator);
+          },
+        );
       }),
     );
 

@@ -65,6 +65,7 @@ async function run(hre: HardhatRuntimeEnvironment, givenDevices: string | undefi
       rpc,
       folder,
       context: "hardhat",
+      oneProcess: true,
       artifacts: [paths.artifacts, deployments],
       onReady(mesh) {
         markAsDisposable(folder);
