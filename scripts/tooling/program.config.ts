@@ -24,6 +24,7 @@ const BLST = path("src/base/runtime/blst.ts");
 
 /** Stays outside, so that the errors of the bundled library are instances of the class that the other libraries export. */
 const ERRORS = "src/base/statements/errors";
+const COMPILE_CACHE = path("dist/compile-cache");
 const COMMANDS = ["src/cli/main.ts", "src/cli/age-plugin.ts"].map(path);
 /** The entries of the processes that a local mesh starts. */
 const LOCAL_PROGRAMS = ["src/local/host-main.ts", "src/local/sample-main.ts"].map(path);
@@ -40,6 +41,10 @@ const isOfEthers = (id: string): boolean => id.includes("/node_modules/ethers/")
 function needOf(id: string): string | undefined {
   if (id === BLST) return "blst";
   return isOfEthers(id) ? "ethers" : EXTERNAL.find((name) => name === id);
+}
+
+function removePrevious(): void {
+  for (const folder of [path("dist/src/program"), COMPILE_CACHE]) rmSync(folder, { recursive: true, force: true });
 }
 
 const sharedErrors: Plugin = {
@@ -69,7 +74,7 @@ export const { ${file.exports.join(", ")} } = loadBundled("${file.name}");
 export default defineConfig({
   logLevel: "warn",
   plugins: [
-    { name: "previous-bundle", renderStart: () => rmSync(path("dist/src/program"), { recursive: true, force: true }) },
+    { name: "previous-bundle", renderStart: removePrevious },
     sharedErrors,
     bundledLibraries,
   ],

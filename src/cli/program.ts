@@ -18,6 +18,8 @@ interface GroupEntry {
   readonly name: string;
   readonly role: keyof typeof ROLES;
   readonly summary: string;
+  /** Whether it starts processes that load much of the same code. */
+  readonly startsDaemons?: true;
   load(): Promise<CommandGroup>;
 }
 
@@ -39,12 +41,14 @@ const GROUPS: readonly GroupEntry[] = [
     name: "up",
     role: "trying",
     summary: "run a persistent mesh on this machine",
+    startsDaemons: true,
     load: () => import("../local/up.js"),
   },
   {
     name: "start",
     role: "trying",
     summary: "watch a demonstration on a temporary mesh",
+    startsDaemons: true,
     load: () => import("../demo/start.js"),
   },
   {
@@ -243,6 +247,7 @@ export function createProgram(groups: readonly GroupEntry[] = GROUPS): Command {
     .configureOutput({ outputError: () => undefined }) // `run` writes it, like every other error
     .hook("preSubcommand", async (_, called) => {
       const entry = groups.find(({ name }) => name === called.name());
+      if (entry?.startsDaemons) (await import("../local/compile-cache.js")).keepCompiledCode();
       if (entry !== undefined && called.commands.length === 0) await loadInto(called, entry);
       const hasContext = program.opts<GlobalOptions>().context !== undefined || process.env["SWARMKEEP_CONTEXT"];
       if (!hasContext && serviceMeshFile() === undefined) return;

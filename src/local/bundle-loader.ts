@@ -5,6 +5,8 @@
 import { readFileSync } from "node:fs";
 import { createRequire, registerHooks } from "node:module";
 
+import { keepCompiledCode } from "./compile-cache.js";
+
 const BUNDLE = new URL("../program/", import.meta.url).href;
 
 // The bundle's files bypass the loaders that were registered earlier. Hardhat's TypeScript loader would parse each of
@@ -22,5 +24,6 @@ registerHooks({
 
 /** Returns the exports of an entry of the bundle. */
 export function loadBundled(name: string): unknown {
+  keepCompiledCode();
   return createRequire(BUNDLE)(`./${name}.js`);
 }

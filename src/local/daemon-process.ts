@@ -9,6 +9,7 @@ import { killAtExit } from "../base/runtime/children.js";
 import { readLimited } from "../base/runtime/atomic-file.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { OWNED_ENVIRONMENT, type OwnerMessage, type ShareRequest } from "../base/runtime/owner.js";
+import { shareCompiledCode } from "./compile-cache.js";
 import { rotateLog } from "./log-rotation.js";
 
 export interface DaemonOptions {
@@ -65,7 +66,7 @@ export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess
   // children in order. The child exits by itself if this process is killed.
   const child = spawn(process.execPath, [program, ...words, "--json"], {
     stdio: ["ignore", "pipe", log, "ipc"],
-    env: { ...ONE_ARENA, ...process.env, ...OWNED_ENVIRONMENT },
+    env: { ...ONE_ARENA, ...shareCompiledCode(), ...process.env, ...OWNED_ENVIRONMENT },
     detached: true,
   });
   closeSync(log);

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 
 import { killAtExit } from "../base/runtime/children.js";
 import { OWNED_ENVIRONMENT } from "../base/runtime/owner.js";
+import { shareCompiledCode } from "./compile-cache.js";
 
 const ENTRY = fileURLToPath(new URL("../local/sample-main.js", import.meta.url));
 
@@ -13,7 +14,7 @@ export function startSampleProcess(folder: string, devices: number): () => Promi
   // In a process group of its own, as in `startDaemon`.
   const child = spawn(process.execPath, [ENTRY, folder, String(devices)], {
     stdio: ["ignore", "inherit", "inherit", "ipc"],
-    env: { ...process.env, ...OWNED_ENVIRONMENT },
+    env: { ...shareCompiledCode(), ...process.env, ...OWNED_ENVIRONMENT },
     detached: true,
   });
   killAtExit(child);
