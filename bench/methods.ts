@@ -327,11 +327,15 @@ median of 5 turns.`,
   },
   {
     title: "Installation and start",
-    operations: /^firstStart|Installed|OverUnbundled$|^agentResident/,
+    operations: /^firstStart|^hardhatStart|Installed|OverUnbundled$|^agentResident/,
     text: `Sizes are those of \`node_modules\` after installing the packed package with \`--ignore-scripts\`, and for the agent
 with \`--omit=optional\`. The first start is one run of \`npm start -- --once\` after \`npm ci\`. Commands run without
 environment variables other than \`PATH\` and \`HOME\`. The agent's memory is that of a program one second after
-\`openDevice\`, with a certificate and no CRL; it is not that of \`device run\`.`,
+\`openDevice\`, with a certificate and no CRL; it is not that of \`device run\`.
+
+Hardhat starts in a new project without contracts, through \`npx\`, and without a compile cache. The time is that of all
+processes until the explorer's link is printed: four seats and a spare, the registrar's grant, the P-256 issuer and the
+explorer. The sample devices start after the link. The node of 0.7.0 prints only transactions, as in its checkout.`,
   },
   {
     title: "The agent for small devices",

@@ -25,6 +25,7 @@ import {
 import { explorerBlocksPerSecond, explorerEventsPerSecond } from "./offchain/explorerPerSecond.js";
 import { commandsOverUnbundled } from "./offchain/commandsOverUnbundled.js";
 import { firstStartSeconds } from "./offchain/firstStartSeconds.js";
+import { hardhatStartOverReleased } from "./offchain/hardhatStartOverReleased.js";
 import { agentFlashMegabytesPerDay } from "./offchain/agentFlashMegabytesPerDay.js";
 import { fleetAt1M } from "./offchain/fleetAt1M.js";
 import { fleetTraffic } from "./offchain/fleetTraffic.js";
@@ -126,6 +127,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   explorerBlocksPerSecond,
   explorerEventsPerSecond,
   firstStartSeconds,
+  hardhatStartOverReleased,
   ...commandsOverUnbundled,
   agentInstalledMegabytes,
   validatorInstalledMegabytes,

@@ -1,3 +1,4 @@
+import { readFileSync, readdirSync } from "node:fs";
 import { readFile, readdir } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -11,6 +12,22 @@ export async function processorTime(pid: number): Promise<number> {
     return Number(text.split(" ", 1)[0]) / 1e6;
   });
   return (await Promise.all(times)).reduce((sum, time) => sum + time, 0);
+}
+
+/** Linux counts in hundredths of a second. */
+const TICK_MILLISECONDS = 10;
+
+/**
+ * Processor time of a process and all its descendants, also of those that have ended, in milliseconds. It blocks, so
+ * that the processes are read at nearly one moment. Linux only.
+ */
+export function treeTime(pid: number): number {
+  const read = (name: string): string => readFileSync(`/proc/${pid}/${name}`, "utf8");
+  // After the program's name: fields 14 to 17 of proc_pid_stat(5).
+  const ticks = read("stat").split(") ").at(-1)?.split(" ").slice(11, 15) ?? [];
+  const children = readdirSync(`/proc/${pid}/task`).flatMap((id) => read(`task/${id}/children`).match(/\d+/g) ?? []);
+  const times = [...ticks.map((count) => TICK_MILLISECONDS * Number(count)), ...children.map(Number).map(treeTime)];
+  return times.reduce((sum, time) => sum + time);
 }
 
 /**
