@@ -34,7 +34,7 @@ const PARTS: readonly (readonly [title: string, operations: RegExp])[] = [
   ["Explorer", /^explorer/],
   [
     "Programs",
-    /^(firstStart|hardhatStart|agent|lite|chip|validator|idle|ledger|upIdle|consortiumIdle|flooded|loopPause)|Unbundled|5Years/,
+    /^(firstStart|hardhat|agent|lite|chip|validator|idle|ledger|upIdle|consortiumIdle|flooded|loopPause)|Unbundled|5Years/,
   ],
   [
     "Certificates",

@@ -327,15 +327,16 @@ median of 5 turns.`,
   },
   {
     title: "Installation and start",
-    operations: /^firstStart|^hardhatStart|Installed|OverUnbundled$|^agentResident/,
+    operations: /^firstStart|^hardhat|Installed|OverUnbundled$|^agentResident/,
     text: `Sizes are those of \`node_modules\` after installing the packed package with \`--ignore-scripts\`, and for the agent
 with \`--omit=optional\`. The first start is one run of \`npm start -- --once\` after \`npm ci\`. Commands run without
 environment variables other than \`PATH\` and \`HOME\`. The agent's memory is that of a program one second after
 \`openDevice\`, with a certificate and no CRL; it is not that of \`device run\`.
 
 Hardhat starts in a new project without contracts, through \`npx\`, and without a compile cache. The time is that of all
-processes until the explorer's link is printed: four seats and a spare, the registrar's grant, the P-256 issuer and the
-explorer. The sample devices start after the link. The node of 0.7.0 prints only transactions, as in its checkout.`,
+processes, with four seats and a spare. \`hardhat swarm\` prints the explorer's link once the committee signs, and then
+gives the registrar its grant and generates the P-256 issuer. 0.7.0 did both before its link, so the second row compares
+the same work. Neither row includes the sample devices. The node of 0.7.0 prints only transactions, as in its checkout.`,
   },
   {
     title: "The agent for small devices",

@@ -127,7 +127,7 @@ export const OFFCHAIN: readonly OffchainFigure[] = [
   explorerBlocksPerSecond,
   explorerEventsPerSecond,
   firstStartSeconds,
-  hardhatStartOverReleased,
+  ...hardhatStartOverReleased,
   ...commandsOverUnbundled,
   agentInstalledMegabytes,
   validatorInstalledMegabytes,

@@ -33,8 +33,8 @@ interface Start {
   /** Files of that folder, which the project copies. */
   readonly files: readonly string[];
   readonly config: string;
-  /** Hardhat's arguments, and the line after which the next command begins. */
-  readonly commands: readonly { readonly words: readonly string[]; readonly ready: RegExp }[];
+  /** Hardhat's arguments, and the lines at which the time is read. The next command begins after the last line. */
+  readonly commands: readonly { readonly words: readonly string[]; readonly lines: readonly RegExp[] }[];
 }
 
 function currentStart(port: number): Start {
@@ -43,7 +43,7 @@ function currentStart(port: number): Start {
     files: [],
     config: `import swarmkeep from "swarmkeep/hardhat";
       export default { plugins: [swarmkeep], swarmkeep: { port: ${port} } };`,
-    commands: [{ words: ["swarm"], ready: LINK }],
+    commands: [{ words: ["swarm"], lines: [LINK, /^anchor /] }],
   };
 }
 
@@ -62,8 +62,8 @@ function releasedStart(port: number, folder: string): Start {
     config: `import { quietNode } from "./scripts/tooling/hardhat/quiet-node.js";
       export default { plugins: [quietNode], networks: ${JSON.stringify(networks)} };`,
     commands: [
-      { words: ["node", "--port", String(port)], ready: /^Started HTTP/ },
-      { words: ["run", "scripts/deploy.ts", "--network", "localhost", "--no-compile"], ready: LINK },
+      { words: ["node", "--port", String(port)], lines: [/^Started HTTP/] },
+      { words: ["run", "scripts/deploy.ts", "--network", "localhost", "--no-compile"], lines: [LINK] },
     ],
   };
 }
@@ -80,24 +80,33 @@ async function writeProject(project: string, { swarmkeep, files, config }: Start
   await writeFile(join(project, "hardhat.config.ts"), config);
 }
 
-async function awaitLine(output: NodeJS.ReadableStream, wanted: RegExp): Promise<void> {
-  const printed: string[] = [];
-  for await (const line of createInterface({ input: output })) {
-    if (wanted.test(line)) return;
-    printed.push(line);
+/** Yields once for each of the wanted lines, in their order. */
+async function* arrivals(output: NodeJS.ReadableStream, wanted: readonly RegExp[]): AsyncGenerator<void> {
+  const [missing, printed] = [[...wanted], [] as string[]];
+  try {
+    for await (const line of createInterface({ input: output })) {
+      printed.push(line);
+      if (!missing[0]?.test(line)) continue;
+      missing.shift();
+      yield;
+      if (missing.length === 0) return;
+    }
+  } finally {
+    output.resume();
   }
-  throw new Error(`the command ended without a line ${wanted}:\n${printed.join("\n")}`);
+  throw new Error(`the command ended without a line ${missing[0]}:\n${printed.join("\n")}`);
 }
 
-/** Returns the milliseconds of processor time that all processes have used when the last command is ready. */
-async function timeOf(start: Start): Promise<number> {
+/** Returns for each line of the commands the milliseconds of processor time that all processes have used until then. */
+async function timesOf(start: Start): Promise<number[]> {
   const cwd = await mkdtemp(join(tmpdir(), "swarmkeep-bench-"));
   // Without this machine's variables: a compile cache or further root certificates would change the ratio.
   const env = { PATH: process.env["PATH"], HOME: cwd, npm_config_update_notifier: "false" };
   const running: { readonly pid: number; readonly ended: Promise<unknown> }[] = [];
+  const times: number[] = [];
   try {
     await writeProject(cwd, start);
-    for (const { words, ready } of start.commands) {
+    for (const { words, lines } of start.commands) {
       const child = spawn("npx", ["--no", "--", "hardhat", ...words], {
         cwd,
         env,
@@ -105,9 +114,10 @@ async function timeOf(start: Start): Promise<number> {
         detached: true,
       });
       running.push({ pid: child.pid as number, ended: once(child, "close") });
-      await awaitLine(child.stdout, ready).finally(() => child.stdout.resume());
+      for await (const _ of arrivals(child.stdout, lines))
+        times.push(running.reduce((sum, { pid }) => sum + treeTime(pid), 0));
     }
-    return running.reduce((sum, { pid }) => sum + treeTime(pid), 0);
+    return times;
   } finally {
     for (const { pid, ended } of running.toReversed()) {
       interrupt(pid);
@@ -126,24 +136,34 @@ function interrupt(leader: number): void {
   }
 }
 
-export const hardhatStartOverReleased: OffchainFigure = {
-  operation: "hardhatStartOverReleased",
-  unit: `x the processor time of \`hardhat node\` and \`deploy.ts\` in ${RELEASED.version}, from \`hardhat swarm\` to the explorer's link; median of ${ROUNDS} pairs`,
-  goal: 0.5,
+async function measure(rounds = ROUNDS): Promise<Record<string, number>> {
+  const released = join(await releasedProgram(RELEASED), "../../../..");
+  const [port = 0] = await freePorts(1);
+  const [starts, wholes]: [number[], number[]] = [[], []];
+  while (starts.length < rounds) {
+    // As on the first start after an installation.
+    await rm(COMPILE_CACHE, { recursive: true, force: true });
+    const [link = NaN, ready = NaN] = await timesOf(currentStart(port));
+    const [, earlier = NaN] = await timesOf(releasedStart(port, released));
+    process.stderr.write(`${link} ms until the link, ${ready} ms until ready; ${earlier} ms in ${RELEASED.version}\n`);
+    starts.push(link / earlier);
+    wholes.push(ready / earlier);
+  }
+  return { hardhatStartOverReleased: median(starts), hardhatReadyOverReleased: median(wholes) };
+}
+
+const UNIT = `x the processor time of \`hardhat node\` and \`deploy.ts\` in ${RELEASED.version}, from \`hardhat swarm\``;
+
+export const hardhatStartOverReleased: readonly OffchainFigure[] = (
+  [
+    ["hardhatStartOverReleased", "to the explorer with a signing committee", 0.5],
+    ["hardhatReadyOverReleased", "until devices can enrol", undefined],
+  ] as const
+).map(([operation, end, goal]) => ({
+  operation,
+  unit: `${UNIT} ${end}; median of ${ROUNDS} pairs`,
+  goal,
   best: undefined,
   source: undefined,
-
-  async measure(rounds = ROUNDS) {
-    const released = join(await releasedProgram(RELEASED), "../../../..");
-    const [port = 0] = await freePorts(1);
-    const ratios: number[] = [];
-    while (ratios.length < rounds) {
-      // As on the first start after an installation.
-      await rm(COMPILE_CACHE, { recursive: true, force: true });
-      const [current, earlier] = [await timeOf(currentStart(port)), await timeOf(releasedStart(port, released))];
-      process.stderr.write(`processor time: ${current} ms, and ${earlier} ms in ${RELEASED.version}\n`);
-      ratios.push(current / earlier);
-    }
-    return median(ratios);
-  },
-};
+  measure,
+}));

@@ -73,11 +73,7 @@ export const { ${file.exports.join(", ")} } = loadBundled("${file.name}");
 
 export default defineConfig({
   logLevel: "warn",
-  plugins: [
-    { name: "previous-bundle", renderStart: removePrevious },
-    sharedErrors,
-    bundledLibraries,
-  ],
+  plugins: [{ name: "previous-bundle", renderStart: removePrevious }, sharedErrors, bundledLibraries],
   build: {
     ...libraries.build,
     license: { fileName: "src/program/licenses.md" },

@@ -14,8 +14,8 @@ import { rotateLog } from "./log-rotation.js";
 
 export interface DaemonOptions {
   readonly name: string;
-  /** The file to run; `swarmkeep` by default. */
-  readonly program?: string;
+  /** Node's options and the file to run; `swarmkeep` by default. */
+  readonly program?: readonly string[];
   /** Arguments after the program. */
   readonly words: readonly string[];
   readonly logFile: string;
@@ -60,11 +60,11 @@ export const MAIN = fileURLToPath(new URL("../cli/main.js", import.meta.url));
 
 /** Starts the process and resolves once it reports that it is ready. @throws SwarmkeepError with the code `endCode` */
 export async function startDaemon(options: DaemonOptions): Promise<DaemonProcess> {
-  const { name, program = MAIN, words, logFile, signal } = options;
+  const { name, program = [MAIN], words, logFile, signal } = options;
   const log = openSync(logFile, "a", 0o600);
   // Start the child in its own process group, so that ^C at a terminal reaches only this process, which then stops its
   // children in order. The child exits by itself if this process is killed.
-  const child = spawn(process.execPath, [program, ...words, "--json"], {
+  const child = spawn(process.execPath, [...program, ...words, "--json"], {
     stdio: ["ignore", "pipe", log, "ipc"],
     env: { ...ONE_ARENA, ...shareCompiledCode(), ...process.env, ...OWNED_ENVIRONMENT },
     detached: true,

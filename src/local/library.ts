@@ -90,6 +90,8 @@ export interface RunLocalMeshOptions {
   readonly artifacts?: readonly string[];
   /** Deploys the Ignition module in place of the built-in deployment. Not called for a mesh that exists. */
   readonly deployModule?: DeployModule;
+  /** Called when the committee signs and the explorer runs, some seconds before `onReady`. */
+  readonly onSigning?: (mesh: LocalMeshAddresses) => void;
   /** Called when devices can enrol. */
   readonly onReady?: (mesh: StartedMesh) => void;
 }
@@ -211,6 +213,7 @@ export async function runLocalMesh(options: RunLocalMeshOptions): Promise<void> 
     oneProcess = false,
     artifacts = ARTIFACTS,
     deployModule,
+    onSigning,
     onReady,
   } = options;
   const devices = parseCount(String(options.devices ?? 0), "devices", LIMITS.devices.maximum);
@@ -229,6 +232,7 @@ export async function runLocalMesh(options: RunLocalMeshOptions): Promise<void> 
       },
       times: rpc === undefined ? undefined : HARDHAT_TIMES,
       deployModule,
+      reportSigning: ({ mesh, running }) => onSigning?.(addressesOf(mesh.anchor, explorerAddress(running))),
       report({ mesh, running, workspace }, name) {
         const meshFile = shellWord(workspace.folder.file("operator", "mesh.json"));
         const statusCommand = `${programWords()} mesh status ${name ? `--context ${name}` : `--mesh ${meshFile}`}`;

@@ -132,6 +132,8 @@ export interface LocalMeshOptions {
   readonly deployModule?: DeployModule | undefined;
   /** Called when the validators run, while they generate the group keys. */
   readonly afterStart?: () => Promise<unknown>;
+  /** Called when the group keys exist, while the committee prepares to sign. */
+  readonly afterKeys?: (local: LocalMesh) => Promise<unknown>;
   /** Pins of clients whose keys the validators take into custody. */
   readonly customers?: readonly string[];
   /** Settings of the validators for ACME. */
@@ -153,6 +155,7 @@ export async function bringUp(
     rootLifetime,
     deployModule,
     afterStart = async () => undefined,
+    afterKeys = async () => undefined,
     customers,
     acme,
     name,
@@ -211,6 +214,32 @@ export async function bringUp(
   );
   await startAll(workspace, running, ledger, members, progress);
   await together(afterStart(), generateKeys(running, ledger, elsewhere, progress));
+  const clients = new Map<bigint, Promise<Validators>>();
+  const validators = async (): Promise<Validators> => {
+    const epoch = await ledger.contracts.groupKeys.epoch();
+    const known = clients.get(epoch) ?? openWhenReady(running, ledger, epoch);
+    clients.set(epoch, known);
+    return known;
+  };
+  running.closers.push(async () => {
+    for (const opened of clients.values()) (await opened.catch(() => undefined))?.close();
+  });
+  const local = { workspace, operator, mesh, ledger, validators, running, elsewhere };
+  const [obstacle] = await together(untilSigning(local, name === undefined ? [] : [name], progress), afterKeys(local));
+  return { ...local, obstacle };
+}
+
+/**
+ * Has the group keys certified, and waits until the committee signs.
+ * @param shared DNS names that all validators have in their certificates
+ * @returns the obstacle, if there is one
+ */
+async function untilSigning(
+  local: LocalMesh,
+  shared: readonly string[],
+  progress: Progress,
+): Promise<string | undefined> {
+  const { workspace, operator, ledger, running, elsewhere } = local;
   let obstacle = workspace.continues
     ? ((await obstacleOfKeys(ledger)) ??
       obstacleAt(Math.floor(Date.now() / 1000), await blockTime(ledger.endpoint), await deadlinesOfRoots(operator)))
@@ -223,26 +252,16 @@ export async function bringUp(
       progress,
     );
   }
-  const clients = new Map<bigint, Promise<Validators>>();
-  const validators = async (): Promise<Validators> => {
-    const epoch = await ledger.contracts.groupKeys.epoch();
-    const known = clients.get(epoch) ?? openWhenReady(running, ledger, epoch);
-    clients.set(epoch, known);
-    return known;
-  };
-  running.closers.push(async () => {
-    for (const opened of clients.values()) (await opened.catch(() => undefined))?.close();
-  });
   // Skip this if validators run on other machines: the local chain has to start whether or not they answer.
   if (elsewhere.length === 0 && obstacle === undefined) {
     try {
-      await certify({ operator, ledger, validators }, name === undefined ? [] : [name], progress);
+      await certify(local, shared, progress);
     } catch (error) {
       obstacle = `the group keys need \`swarmkeep mesh certify\`: ${obstacleOfRefusal(error)}`;
       progress.say(`warning: ${obstacle}`);
     }
   }
-  return { workspace, operator, mesh, ledger, validators, running, elsewhere, obstacle };
+  return obstacle;
 }
 
 async function startChain(

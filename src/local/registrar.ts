@@ -21,23 +21,32 @@ import type { LocalMesh } from "./local-mesh.js";
 
 const ETHER = 10n ** 18n;
 
-/** Creates the registrar and its grant if necessary. Returns its open data folder, which is closed with the session. */
+/** Creates the registrar's data folder if necessary. @returns whether it is new */
+export async function provideRegistrar({ workspace, mesh }: Pick<LocalMesh, "workspace" | "mesh">): Promise<boolean> {
+  const path = workspace.folder.file("registrar");
+  if (await hasDataFolder(path)) return false;
+  const registrar = await createRegistrarFolder(path, workspace.passphrase, mesh, LIGHT_KDF);
+  await createMaster(registrar).finally(() => registrar.close());
+  return true;
+}
+
+/**
+ * Creates the registrar and its grant if necessary. Returns its open data folder, which is closed with the session.
+ * @param wasCreated whether this start has already created the registrar
+ */
 export async function grantRegistrar(
   local: LocalMesh,
   scopes: readonly string[],
   progress: Progress,
+  wasCreated = false,
 ): Promise<RegistrarFolder> {
-  const { workspace, mesh, running } = local;
+  const { workspace, running } = local;
   return progress.step("grant", async () => {
-    const path = workspace.folder.file("registrar");
-    const exists = await hasDataFolder(path);
-    const registrar = exists
-      ? await openRegistrarFolder(path, workspace.passphrase)
-      : await createRegistrarFolder(path, workspace.passphrase, mesh, LIGHT_KDF);
+    const isNew = wasCreated || (await provideRegistrar(local));
+    const registrar = await openRegistrarFolder(workspace.folder.file("registrar"), workspace.passphrase);
     running.closers.push(() => registrar.close());
-    if (!exists) await createMaster(registrar);
     if (local.obstacle !== undefined) return { detail: "not checked yet", value: registrar };
-    return { detail: (await provideGrant(local, registrar, scopes, !exists)) ?? "as before", value: registrar };
+    return { detail: (await provideGrant(local, registrar, scopes, isNew)) ?? "as before", value: registrar };
   });
 }
 

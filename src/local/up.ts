@@ -28,7 +28,7 @@ import { ValidatorHost } from "./validator-host.js";
 import { provideOwnNames, provideDeviceNames } from "./own-names.js";
 import { grantsOf } from "../committee/client/mesh-state.js";
 import { announceReady } from "./ready-file.js";
-import { grantRegistrar, runRegistrar } from "./registrar.js";
+import { grantRegistrar, provideRegistrar, runRegistrar } from "./registrar.js";
 import { closeAll, runSession } from "./session.js";
 import { expectAllHere, reportSpread } from "./spread-mesh.js";
 import { reportReady } from "./up-report.js";
@@ -88,6 +88,8 @@ interface ScriptSteps {
   /** Times of a new mesh, in place of those that survive an outage. */
   readonly times?: Partial<MeshParameters> | undefined;
   readonly deployModule?: DeployModule | undefined;
+  /** Called when the committee signs and the explorer runs, before the registrar has its grant. */
+  readonly reportSigning?: (local: LocalMesh) => void;
   readonly report?: (local: LocalMesh, contextName: string | undefined) => void;
 }
 
@@ -196,11 +198,9 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       const customer = await localCustomer(workspace);
       // Postpone rotation: startup needs a stable committee, and the epoch may have ended while the mesh was stopped.
       holdEpoch(running, true);
-      if (options.oneProcess) running.host = new ValidatorHost(folder.file("logs", "validators.log"));
+      if (options.oneProcess) running.host = new ValidatorHost(folder.path);
       const registrarData = folder.file("registrar");
-      const hasRegistrar = await hasDataFolder(registrarData);
-      const { artifacts } = options;
-      const explore = () => startExplorerProcess(workspace, running, progress, { registrarData, artifacts });
+      let isNewRegistrar = false;
       const local = await bringUp(workspace, running, progress, {
         parameters: { ...times, epochSeconds: workspace.epochSeconds ?? 0 },
         rootLifetime,
@@ -210,22 +210,25 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
         customers: [customer.pin],
         acme: acmeSettings,
         name: LOCALHOST,
-        afterStart: () =>
-          together(hasRegistrar ? explore() : undefined, startCustodian(workspace, running, customer, progress)),
+        afterStart: () => startCustodian(workspace, running, customer, progress),
+        async afterKeys(founded) {
+          if (founded.elsewhere.length === 0) isNewRegistrar = await provideRegistrar(founded);
+          const inventory = (await hasDataFolder(registrarData)) && { registrarData };
+          await startExplorerProcess(workspace, running, progress, { ...inventory, artifacts: options.artifacts });
+        },
       });
+      if (local.obstacle === undefined && local.elsewhere.length === 0) script.reportSigning?.(local);
       if (outage !== undefined && !(await hasOutage(local, outage)))
         progress.say("  The mesh keeps its outage budget: `swarmkeep mesh migrate --survive-outage` changes that.");
       const repeatShards = () => repeatShardChanges(local, (text) => progress.say(`  ${text}`));
       if (local.elsewhere.length > 0) {
         await repeatShards();
-        if (!hasRegistrar) await startExplorerProcess(workspace, running, progress, { artifacts });
         await closeAll(running);
         return local;
       }
-      const granted = grantRegistrar(local, scopes, progress);
       const [registrar] = await together(
-        granted,
-        together(hasRegistrar ? undefined : granted.then(explore), provideIssuer(local, progress)),
+        grantRegistrar(local, scopes, progress, isNewRegistrar),
+        provideIssuer(local, progress),
       );
       await repeatShards();
       if (local.obstacle === undefined) {

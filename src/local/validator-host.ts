@@ -2,6 +2,7 @@
  * Runs the validators of a local mesh in one process. A starting validator spends most of its time on loading and
  * compiling code, which these validators do once.
  */
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { SwarmkeepError } from "../base/runtime/errors.js";
@@ -11,16 +12,29 @@ import { rotateLog } from "./log-rotation.js";
 import type { ValidatorProcess, ValidatorProcessOptions } from "./validator-process.js";
 
 const HOST_MAIN = fileURLToPath(new URL("../local/host-main.js", import.meta.url));
+/**
+ * The heap begins at the size that five validators reach anyway, which spares the collections on the way. Code is
+ * optimised later, since most of what a start runs is never run again.
+ */
+const V8_OPTIONS = [
+  "--min-semi-space-size=16",
+  "--initial-old-space-size=160",
+  "--invocation-count-for-maglev=4000",
+  "--invocation-count-for-turbofan=20000",
+];
 
 export class ValidatorHost {
+  readonly #folder: string;
+  /** Gets what the process prints. Each validator has its own log. */
   readonly #logFile: string;
   /** By data folder, for each validator that runs or starts. */
   readonly #listeners = new Map<string, (message: HostMessage) => void>();
   #process: Promise<DaemonProcess> | undefined;
 
-  /** @param logFile gets what the process prints; each validator has its own log */
-  constructor(logFile: string) {
-    this.#logFile = logFile;
+  /** @param folder the data folder of the mesh */
+  constructor(folder: string) {
+    this.#folder = folder;
+    this.#logFile = join(folder, "logs", "validators.log");
   }
 
   /**
@@ -68,8 +82,9 @@ export class ValidatorHost {
     if (this.#process !== undefined) return this.#process;
     this.#process = startDaemon({
       name: "the process of the validators",
-      program: HOST_MAIN,
-      words: [],
+      program: [...V8_OPTIONS, HOST_MAIN],
+      // Only for `ps`, which then shows the process's mesh.
+      words: [this.#folder],
       logFile: this.#logFile,
       endCode: "validator-ended",
       signal,

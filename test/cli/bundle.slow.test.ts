@@ -39,6 +39,18 @@ describe("the bundled program", () => {
     expect(readFileSync(source, "utf8")).to.match(new RegExp(`(function|const) ${name}\\b`));
   });
 
+  it("serves swarmkeep/local past other loaders, with the error class of the other libraries", async () => {
+    const script = `${LIST_FILES}
+      const { openLocalMesh } = await import("swarmkeep/local");
+      const { SwarmkeepError } = await import("./dist/src/base/statements/errors.js");
+      const error = await openLocalMesh(${JSON.stringify(await scratchFolder())}).catch((error) => error);
+      console.log(error instanceof SwarmkeepError, error.code);`;
+    const { stdout, stderr } = await run(process.execPath, ["--input-type=module", "--eval", script]);
+    expect(stdout, stderr).to.equal("true mesh-not-running\n");
+    expect(stderr).not.to.contain("/dist/src/program/");
+    expect(stderr.match(/^file:.*\/dist\//gm)).to.have.length.within(2, 30);
+  });
+
   it("loads a device's commands without blst and the optional packages, and refuses those of servers", async () => {
     const folder = await scratchFolder();
     for (const path of ["package.json", "dist/src/cli", "dist/src/program", "dist/src/base/statements/errors.js"])

@@ -28,7 +28,7 @@ describe("hardhat swarm", function () {
 
   const succeeds = (line: string): Promise<string> => outputOf(terminals.type(line));
   const processesOfMesh = (): string[] =>
-    execFileSync("ps", ["-A", "-o", "args"], { encoding: "utf8" })
+    execFileSync("ps", ["-A", "-o", "pid,args"], { encoding: "utf8" })
       .split("\n")
       .filter((line) => line.includes(terminals.folder));
 
@@ -54,6 +54,7 @@ describe("hardhat swarm", function () {
     for (const line of [ADD, REVOKE, ROTATE, STATUS]) expect(ready).to.contain(`  ${line}\n`);
     const [link = ""] = partsOf(ready, /^explorer +(\S+#key=\S+)$/m);
     expect((await fetch(link)).status).to.equal(200);
+    expect(ready).to.match(/✓ certified[^]*^explorer +http[^]*✓ grant/m);
     expect(ready).not.to.match(/compil|Private Key|eth_/i);
   });
 
@@ -102,12 +103,22 @@ describe("hardhat swarm", function () {
     expect(second.output).to.contain("(swarm-running)");
   });
 
+  it("starts all validators again when their process is killed", async () => {
+    const hosts = (): string[] => processesOfMesh().filter((line) => line.includes("host-main.js"));
+    process.kill(Number.parseInt(hosts()[0] ?? expect.fail("no process runs the validators"), 10), "SIGKILL");
+    await swarm.prints("validator 1 ended: the process of the validators ended with SIGKILL; starting it again");
+    for (const number of [1, 2, 3, 4, 5]) await swarm.prints(`validator ${number} runs again`);
+    expect(hosts()).to.have.length(1);
+    await eventually("the committee signs", async () => (await terminals.type(STATUS).ended).code === 0 || undefined);
+  });
+
   it("keeps its keys out of git, and stops everything on Ctrl-C, also beside an open WebSocket", async () => {
     execFileSync("git", ["init", "-q", terminals.cwd]);
     const untracked = execFileSync("git", ["-C", terminals.cwd, "status", "--porcelain"], { encoding: "utf8" });
     expect(untracked).to.contain("hardhat.config.ts").and.not.contain(".swarmkeep");
     await once(new WebSocket(`ws://127.0.0.1:${port}`), "open");
-    expect(processesOfMesh()).to.have.length.above(5);
+    // The validators, the explorer and the devices.
+    expect(processesOfMesh()).to.have.length(3);
 
     const { code, output } = await swarm.interrupt();
     expect(code, output).to.equal(0);

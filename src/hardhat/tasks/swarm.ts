@@ -67,10 +67,11 @@ async function run(hre: HardhatRuntimeEnvironment, givenDevices: string | undefi
       context: "hardhat",
       oneProcess: true,
       artifacts: [paths.artifacts, deployments],
-      onReady(mesh) {
+      onSigning({ link }) {
         markAsDisposable(folder);
-        report(rpc, mesh);
+        console.log(`\nexplorer  ${link("/")}\n`);
       },
+      onReady: (mesh) => report(rpc, mesh),
     });
   } finally {
     void node.close();
