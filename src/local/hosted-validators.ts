@@ -12,9 +12,11 @@ import type { HostOrder, HostReport } from "./host-messages.js";
 /** By path. A log stays open, since a validator that has ended may be started again. */
 const logs = new Map<string, DestinationStream>();
 
-/** A full disk must not end the validators. */
-function openLog(dest: string): DestinationStream {
-  return destination({ dest, mode: 0o600 }).on("error", () => undefined);
+function logAt(dest: string): DestinationStream {
+  // A full disk must not end the validators.
+  const log = logs.get(dest) ?? destination({ dest, mode: 0o600 }).on("error", () => undefined);
+  logs.set(dest, log);
+  return log;
 }
 
 function report(message: HostReport): void {
@@ -29,7 +31,7 @@ async function run(
 ): Promise<void> {
   let file: DestinationStream | undefined;
   try {
-    file = logs.getOrInsertComputed(logFile, openLog);
+    file = logAt(logFile);
     const options = {
       path: dataFolder,
       passphrase: () => contextOf({ passphraseFile }).passphrase(dataFolder),
