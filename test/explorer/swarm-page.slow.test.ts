@@ -92,7 +92,7 @@ describe("the picture of the swarm on the overview", () => {
 
     for (const number of [3, 4, 5]) scene.away.add(accountOf(number));
     stage.set({});
-    await link(page, /no quorum/).waitFor();
+    await link(page, /needs \d+ ✕ no quorum/).waitFor();
     await page.locator(".verdict-link.bad").waitFor();
     await page.locator(".health.bad").scrollIntoViewIfNeeded();
     expect(await page.title()).to.match(/^✕ Cannot sign/);

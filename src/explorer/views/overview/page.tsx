@@ -207,7 +207,7 @@ function Shown({ overview, overdue }: { overview: Overview; overdue: ReturnType<
 
 function spareInWords(spare: number, nodes: Overview["health"]["ledgerNodes"]): string {
   if (nodes?.isHalted === true) return "the ledger has halted";
-  if (spare < 0) return "too few members sign";
+  if (spare < 0) return "are needed, and fewer sign";
   const unit = nodes === undefined ? "more seat" : "more site";
   return spare === 0 ? `no ${unit} may fail` : `${plural(spare, unit)} may fail`;
 }

@@ -86,9 +86,7 @@ function Quorum(props: { at: Point; overview: CommitteeProps["overview"]; isLost
       href={running === undefined ? epoch : `/ceremonies/${running.ceremony}`}
     >
       <span>epoch {count(office.epoch)}</span>{" "}
-      <strong>
-        {office.t} of {office.n}
-      </strong>{" "}
+      <strong>{props.isLost ? `needs ${office.t}` : `${office.t} of ${office.n}`}</strong>{" "}
       <span>{props.isLost ? "✕ no quorum" : running === undefined ? "must sign" : "handing over"}</span>
       {rotations > 0 && <i key={rotations} class="changed" />}
     </a>
