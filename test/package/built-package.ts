@@ -1,4 +1,4 @@
-/** The package of the checkout's build. */
+/** The checkout as users install it: as a package file of its build, or from a git address. */
 import { execFile } from "node:child_process";
 import { createHash, hash } from "node:crypto";
 import {
@@ -70,4 +70,16 @@ export async function packBuild(destination: string): Promise<string> {
     keep(tarball, cached);
   }
   return tarball;
+}
+
+/** Creates a repository with the current files of this checkout. @returns its address for npm */
+export async function gitAddress(): Promise<string> {
+  const folder = join(await scratchFolder(), "swarmkeep");
+  const git = async (line: string, cwd: string) => (await promisify(execFile)("git", line.split(" "), { cwd })).stdout;
+  const listed = await git("ls-files --cached --others --exclude-standard", ".");
+  for (const name of listed.split("\n").filter((one) => existsSync(one))) cpSync(name, join(folder, name));
+  await git("init -q", folder);
+  await git("add -A", folder);
+  await git("-c user.name=test -c user.email=test@example.com commit -qm test", folder);
+  return `git+file://${folder}`;
 }

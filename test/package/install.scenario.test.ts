@@ -19,7 +19,7 @@ import { ON_ONE_MACHINE, TUTORIAL } from "../docs/guides/pages.js";
 import { type TutorialMesh, startTutorial } from "../docs/guides/tutorial.js";
 import { IS_LONG_RUN } from "../long-run.js";
 import { withTool } from "../tools.js";
-import { packBuild } from "./built-package.js";
+import { gitAddress, packBuild } from "./built-package.js";
 import { missingTargets } from "./targets.js";
 import { LIBRARY_EXPORTS } from "./library-exports.js";
 
@@ -74,19 +74,6 @@ async function project(name: string, manifest: object = {}): Promise<string> {
 
 const programs = (folder: string): string => join(folder, "node_modules", ".bin");
 
-/** Creates a repository with the current files of this checkout. */
-async function repository(): Promise<string> {
-  const folder = join(await scratchFolder(), "swarmkeep");
-  const listed = await run("git ls-files --cached --others --exclude-standard", CHECKOUT);
-  for (const name of listed.split("\n").filter((one) => existsSync(join(CHECKOUT, one)))) {
-    cpSync(join(CHECKOUT, name), join(folder, name));
-  }
-  await run("git init -q", folder);
-  await run("git add -A", folder);
-  await run("git -c user.name=test -c user.email=test@example.com commit -qm test", folder);
-  return folder;
-}
-
 describe("the package", function () {
   this.timeout(2_700_000);
   let fromGit: string;
@@ -103,7 +90,7 @@ describe("the package", function () {
 
   async function installFromGit(): Promise<void> {
     fromGit = await project("from-git");
-    address = `git+file://${await repository()}`;
+    address = await gitAddress();
     await run(`${INSTALL} ${address}`, fromGit);
 
     // The global installation is made by the commands that the refusal of a git address prints.
@@ -176,10 +163,11 @@ describe("the package", function () {
     const files = readdirSync(folder, { recursive: true }).map(String);
     // A checkout that is built after its tests has the types of their contracts, which the script `prepack` removes.
     const packed = IS_LONG_RUN ? files : files.filter((name) => !name.startsWith("dist/typechain-types/"));
-    // The only test in the package is that of the example project, which users copy.
+    // The only tests in the package are those of the example project, which users copy.
     expect(packed.filter((name) => /harness|stand-?in(?!g)|\btest\b|\.t\.sol$/i.test(name))).to.have.members([
       "examples/hardhat/test",
-      "examples/hardhat/test/Alarms.ts",
+      "examples/hardhat/test/Readings.t.sol",
+      "examples/hardhat/test/Readings.ts",
     ]);
     const programs = files
       .filter((name) => name.endsWith(".js"))

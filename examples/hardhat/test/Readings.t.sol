@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity ^0.8.37;
+
+import {DeviceMessages, TestMesh} from "swarmkeep/testing/TestMesh.sol";
+
+import {Readings} from "../contracts/Readings.sol";
+
+/// @dev With forge-std, inherit from its `Test` instead.
+interface IVm {
+    function expectRevert(bytes calldata revertData) external;
+}
+
+contract ReadingsTest {
+    IVm private constant VM = IVm(address(uint160(uint256(keccak256("hevm cheat code")))));
+
+    TestMesh private mesh;
+    Readings private readings;
+    uint64 private meter;
+
+    function setUp() public {
+        mesh = new TestMesh();
+        readings = new Readings(mesh.anchor(), "grp:local/meters");
+        meter = mesh.addDevice("grp:local/meters");
+    }
+
+    function testFuzzStoresTheReading(uint256 value) public {
+        readings.submit(mesh.sign(meter, address(readings), abi.encode(value)));
+        (, uint256 stored) = readings.latest(meter);
+        assert(stored == value);
+    }
+
+    function testRefusesARevokedDevice() public {
+        mesh.revoke(meter);
+        DeviceMessages.Message memory message = mesh.sign(meter, address(readings), abi.encode(42));
+        VM.expectRevert(abi.encodeWithSelector(DeviceMessages.DeviceRevoked.selector, meter));
+        readings.submit(message);
+    }
+}
