@@ -303,6 +303,7 @@ async function found(
       members,
       registrars: [],
       confirmations: 1,
+      hasAmpleFunds: true,
       deployModule,
     });
     const id = bytesToHex(mesh.meshId).slice(0, 8);

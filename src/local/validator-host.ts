@@ -9,19 +9,10 @@ import { SwarmkeepError } from "../base/runtime/errors.js";
 import { type DaemonProcess, startDaemon } from "./daemon-process.js";
 import type { HostMessage, HostOrder } from "./host-messages.js";
 import { rotateLog } from "./log-rotation.js";
+import { ROOMY_HEAP } from "./start-tuning.js";
 import type { ValidatorProcess, ValidatorProcessOptions } from "./validator-process.js";
 
 const HOST_MAIN = fileURLToPath(new URL("../local/host-main.js", import.meta.url));
-/**
- * The heap begins at the size that five validators reach anyway, which spares the collections on the way. Code is
- * optimised later, since most of what a start runs is never run again.
- */
-const V8_OPTIONS = [
-  "--min-semi-space-size=16",
-  "--initial-old-space-size=160",
-  "--invocation-count-for-maglev=4000",
-  "--invocation-count-for-turbofan=20000",
-];
 
 export class ValidatorHost {
   readonly #folder: string;
@@ -82,7 +73,7 @@ export class ValidatorHost {
     if (this.#process !== undefined) return this.#process;
     this.#process = startDaemon({
       name: "the process of the validators",
-      program: [...V8_OPTIONS, HOST_MAIN],
+      program: [ROOMY_HEAP, HOST_MAIN],
       // Only for `ps`, which then shows the process's mesh.
       words: [this.#folder],
       logFile: this.#logFile,

@@ -10,6 +10,7 @@ import { SwarmkeepError } from "../../base/runtime/errors.js";
 import { parseCount } from "../../base/runtime/option-values.js";
 import { type StartedMesh, runLocalMesh } from "../../local/library.js";
 import { LIMITS } from "../../local/limits.js";
+import { tuneForColdCode } from "../../local/start-tuning.js";
 import { HOST, NETWORK } from "../config.js";
 import { throwForHardhat } from "../plugin-error.js";
 import { clearFolder, markAsDisposable } from "./disposable-folder.js";
@@ -57,6 +58,7 @@ async function run(hre: HardhatRuntimeEnvironment, givenDevices: string | undefi
   const deployments = join((paths as { ignition?: string }).ignition ?? "ignition", "deployments");
   const rpc = `http://${HOST}:${port}`;
   const node = await startNode(hre, port);
+  tuneForColdCode();
   try {
     await clearFolder(folder);
     await runLocalMesh({

@@ -46,6 +46,8 @@ export interface FoundingOptions {
   readonly confirmations?: number;
   /** For development chains only: the root CA signs the returned addresses without a check of their code. */
   readonly deployModule?: DeployModule | undefined;
+  /** For development chains only: the account has ample funds, so the deployment's gas is not estimated first. */
+  readonly hasAmpleFunds?: boolean;
   /** Called before steps that take minutes. */
   readonly onWait?: (what: string) => void;
   /**
@@ -87,7 +89,8 @@ export async function foundMesh(operator: OperatorFolder, options: FoundingOptio
     const plan = { parameters, members, registrars };
     const payments = fund === undefined ? 0n : totalPayment(plan, fund);
     // An account that continues a deployment has already paid a part of it.
-    await expectFunds(endpoint, operator.address, begun === undefined ? members.length : undefined, payments);
+    if (options.hasAmpleFunds !== true)
+      await expectFunds(endpoint, operator.address, begun === undefined ? members.length : undefined, payments);
     if (!isFounded) {
       await expectDeployable(endpoint, { parameters, path: parametersPath(operator), onWait: options.onWait });
       await options.confirm?.(plan, await gasPriceOf(endpoint));
