@@ -39,7 +39,7 @@ const SOURCES = {
   },
   ...(IS_LONG_RUN && {
     async "a git address"(install: string): Promise<string> {
-      const [, options = ""] = /`(\S+) git\+file:\S+`/.exec(README) ?? [];
+      const [, options = ""] = /`npm install (\S+) git\+file:\S+`/.exec(README) ?? [];
       return install.replace(PACKAGE_FILE, `${options} ${await gitAddress()}`);
     },
   }),

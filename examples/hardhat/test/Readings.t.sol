@@ -13,25 +13,25 @@ interface IVm {
 contract ReadingsTest {
     IVm private constant VM = IVm(address(uint160(uint256(keccak256("hevm cheat code")))));
 
-    TestMesh private mesh;
+    TestMesh private swarm;
     Readings private readings;
     uint64 private meter;
 
     function setUp() public {
-        mesh = new TestMesh();
-        readings = new Readings(mesh.anchor(), "grp:local/meters");
-        meter = mesh.addDevice("grp:local/meters");
+        swarm = new TestMesh();
+        readings = new Readings(swarm.anchor(), "grp:local/meters");
+        meter = swarm.addDevice("grp:local/meters");
     }
 
     function testFuzzStoresTheReading(uint256 value) public {
-        readings.submit(mesh.sign(meter, address(readings), abi.encode(value)));
+        readings.submit(swarm.sign(meter, address(readings), abi.encode(value)));
         (, uint256 stored) = readings.latest(meter);
         assert(stored == value);
     }
 
     function testRefusesARevokedDevice() public {
-        mesh.revoke(meter);
-        DeviceMessages.Message memory message = mesh.sign(meter, address(readings), abi.encode(42));
+        swarm.revoke(meter);
+        DeviceMessages.Message memory message = swarm.sign(meter, address(readings), abi.encode(42));
         VM.expectRevert(abi.encodeWithSelector(DeviceMessages.DeviceRevoked.selector, meter));
         readings.submit(message);
     }
