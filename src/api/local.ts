@@ -18,6 +18,7 @@ export {
   openLocalMesh,
   runLocalMesh,
 } from "../local/library.js";
+export { DEVICE_STATES, type DeviceState } from "../fleet/answers/answers.js";
 export type { LocalStatus } from "../local/local-status.js";
 export { type SampleSwarmOptions, runSampleSwarm } from "../local/sample-swarm.js";
 export type { DeployModule, ModuleParameters } from "../committee/client/module-deployer.js";
