@@ -27,7 +27,7 @@ const PARTS: Readonly<Record<string, readonly string[]>> = {
   Ledger: ["ledger/"],
   "Consortium nodes": ["chain/", "commands/chain"],
   Explorer: ["explorer/", "commands/explorer"],
-  "Local and test meshes": ["local/", "demo/", "testing/"],
+  "Local and test meshes": ["local/", "hardhat/", "demo/", "testing/"],
   "Command line": ["cli/", "terminal/", "commands/"],
   "Verification and cryptography": ["base/encoding/", "base/crypto/", "base/statements/"],
   "Files and networking": ["base/"],

@@ -16,6 +16,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   "clients-locked-out": "tightening a fleet would lock out the EST clients of the named devices",
   "ledger-unconfirmed": "the node fails or has no new blocks, the index is behind, or the mesh has moved",
   "option-conflict": "the given options exclude each other",
+  "validator-ended": "a validator of a local mesh has ended, or was stopped while it started",
   "account-closed": "the ACME account is deactivated, or the request uses a key that the account no longer has",
   "account-unknown": "the request names no valid ACME account",
   "bad-chain-data": "a file or option of a consortium's ledger has an invalid value",
@@ -68,6 +69,12 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 const OF_ITS_CAUSE = "Follow the error's advice, which depends on the cause";
 /** Remedies of codes whose advice is always assembled at run time. */
 const REMEDIES: Readonly<Record<string, string>> = {
+  "network-unreachable":
+    "Start the network's node, such as `npx hardhat swarm`, or correct its `url` in hardhat.config.ts.",
+  "mesh-not-on-chain":
+    "Start the mesh again after a restart of its node, or correct the network's settings in hardhat.config.ts.",
+  "no-mesh-named":
+    "Use the network `swarm`, name a mesh in the network's setting `swarmkeep`, or call `deployTestMesh` first.",
   "bad-change": OF_ITS_CAUSE,
   "bad-company-chain": OF_ITS_CAUSE,
   "bad-contact": "Use one address in each, such as mailto:ops@example.com",
