@@ -71,10 +71,6 @@ const OF_ITS_CAUSE = "Follow the error's advice, which depends on the cause";
 const REMEDIES: Readonly<Record<string, string>> = {
   "network-unreachable":
     "Start the network's node, such as `npx hardhat swarm`, or correct its `url` in hardhat.config.ts.",
-  "mesh-not-on-chain":
-    "Start the mesh again after a restart of its node, or correct the network's settings in hardhat.config.ts.",
-  "no-mesh-named":
-    "Use the network `swarm`, name a mesh in the network's setting `swarmkeep`, or call `deployTestMesh` first.",
   "bad-change": OF_ITS_CAUSE,
   "bad-company-chain": OF_ITS_CAUSE,
   "bad-contact": "Use one address in each, such as mailto:ops@example.com",

@@ -33,6 +33,8 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "docs/other-software/interoperability.md": "--verify --estca --est",
   "examples/coap/measure.c": "--wrap",
   "src/base/runtime/memory.ts": "--semi-space-growth-factor --heap-growing-percent --expose-gc --no-expose-gc",
+  "src/local/start-tuning.ts":
+    "--min-semi-space-size --invocation-count-for-maglev --invocation-count-for-turbofan --heap-growing-percent",
   "src/cli/age-program.ts": "--age-plugin",
   "src/cli/help/completion.ts": "--flag",
   "src/custody/age/plugin-channel.ts": "--decrypt",
