@@ -125,6 +125,8 @@ describe("the explorer's joint shards", () => {
     expect(await warnings()).to.equal("");
     stage.set({ now: END - 30 * DAY });
     expect(await warnings()).to.contain("joint shards of fleet 1 expires in 30 d");
+    (stage.context.labels as Map<string, string>).set("fleet 1", "$& lamps");
+    expect(await warnings()).to.contain("joint shards of fleet 1 ($& lamps) expires");
   });
 
   it("shows no older version as in force after an invalidation", async () => {

@@ -16,9 +16,10 @@ import {
   REPORTED_SECONDS,
 } from "../../../ca/core/ledger-deadlines.js";
 import { jointEnding } from "../../../shards/ledger/joint-deadlines.js";
+import type { Labels } from "../../labels.js";
 import { storedJson } from "../../stored-json.js";
 import type { ViewContext } from "../../view.js";
-import { capital, span } from "../../wording.js";
+import { capital, fleetNamed, span } from "../../wording.js";
 import type { Schedule } from "../shards/view.js";
 import type { Finding } from "./view.js";
 
@@ -56,10 +57,11 @@ export function endingsOf(
 }
 
 /** Returns the ends of the fleets' joint shards, which may have no daemon that renews them. */
-export function jointEndings(schedules: readonly Schedule[], now: number): Deadline[] {
+export function jointEndings(schedules: readonly Schedule[], now: number, labels: Labels): Deadline[] {
   return schedules.flatMap(({ fleetId: id, latest: { joint, status, validFrom, validUntil: ends } }) => {
     if (joint === undefined || status === "invalidated" || now >= ends + REPORTED_SECONDS) return [];
-    const { name, warnsFrom } = jointEnding(id, validFrom, ends);
+    const { name: unlabelled, warnsFrom } = jointEnding(id, validFrom, ends);
+    const name = unlabelled.replace(`fleet ${id}`, () => fleetNamed(id, labels));
     return deadlineOf("shards", ends, { id, name, warnsFrom, commands: [`shards generate --joint --fleet ${id}`] });
   });
 }

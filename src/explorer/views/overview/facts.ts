@@ -225,7 +225,7 @@ export function factsOf(context: ViewContext): Facts {
       certification && certificateEnd(argsOf(certification)),
       now,
       overlapEnd(database, office?.generation, now),
-    ).concat(jointEndings(shards, now)),
+    ).concat(jointEndings(shards, now, context.labels)),
     successor: named?.toLowerCase() === movedTo ? undefined : named,
     areKeysDisabled: disabled !== undefined && textOf(disabled.args, "generation") === String(office?.generation),
     isDissolved: newest(database, "Dissolved") !== undefined,
