@@ -1,4 +1,5 @@
 /** A registrar's names of fleets and devices, as labels for requests that have the access key. */
+import { BoundedMap } from "../base/collections/bounded-map.js";
 import type { FleetAnswers, KnownDevice } from "../fleet/answers/answers.js";
 import { macAddressOf } from "../fleet/inventory/labels.js";
 import { type Labels, asLabel } from "./labels.js";
@@ -9,6 +10,16 @@ import type { ViewContext } from "./view.js";
 const FOUND_DEVICES = 50;
 /** Number of a search's words that are also looked up singly. */
 const WORDS = 4;
+const KEPT_SEARCHES = 16;
+
+/** Caches searches for each view of the registrar's data, since a list repeats its search for every page and block. */
+const searches = new WeakMap<FleetAnswers, BoundedMap<string, Promise<readonly KnownDevice[]>>>();
+
+function keptSearch(answers: FleetAnswers, texts: readonly string[]): Promise<readonly KnownDevice[]> {
+  const kept = searches.get(answers) ?? new BoundedMap(KEPT_SEARCHES);
+  searches.set(answers, kept);
+  return kept.remember(JSON.stringify(texts), () => answers.search(texts, FOUND_DEVICES));
+}
 
 /** Adds names to the operator's labels, which take precedence. */
 export function withNames(labels: Labels, names: Labels): Labels {
@@ -50,7 +61,7 @@ export async function labelsFor(
   const texts = [...new Set([text, ...words])].filter((one) => one !== "");
   try {
     return await registrar.use(async (answers) => {
-      const found = await answers.search(texts, FOUND_DEVICES);
+      const found = await keptSearch(answers, texts);
       const devices = found.map((one) => [`device ${one.index}`, foundLabel(one, texts)] as const);
       return withNames(labels, new Map([...fleetLabelsOf(answers), ...devices]));
     });

@@ -1,9 +1,11 @@
 /** A registrar's names in all pages and searches, and the access key that opens them. */
+import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 
 import { expect } from "chai";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 
+import { deviceOperator } from "../../src/base/statements/device-operator.js";
 import type { Found } from "../../src/explorer/found.js";
 import { RegistrarAccess } from "../../src/explorer/registrar-access.js";
 import type { RunningExplorerServer } from "../../src/explorer/server.js";
@@ -25,7 +27,7 @@ import {
   startBrowser,
   until,
 } from "./browser.js";
-import { REGISTRAR } from "./large-chain.js";
+import { REGISTRAR, accountOf } from "./large-chain.js";
 import { type OpenStage, type StagedEvent, StagedMesh, openStage } from "./staged.js";
 
 const PAGES = fileURLToPath(new URL("../../dist/pages", import.meta.url));
@@ -42,11 +44,18 @@ describe("a registrar's names in the explorer", function () {
   let port: number;
   let world: World | Error;
   let time = 0;
+  let searches = 0;
 
   before(async () => {
     const path = await makeRegistrar();
     registrar = new RegistrarAccess(
-      async (work) => (world instanceof Error ? Promise.reject(world) : work(await answersOf(path, world))),
+      async (work) => {
+        if (world instanceof Error) throw world;
+        const answers = await answersOf(path, world);
+        const search = answers.search.bind(answers);
+        answers.search = (...given) => (searches++, search(...given));
+        return work(answers);
+      },
       () => time,
     );
     const mesh = new StagedMesh()
@@ -59,6 +68,7 @@ describe("a registrar's names in the explorer", function () {
     const holders = encodeHolders([{ tlsPin: new Uint8Array(32), endpoint: "h.example:8443" }]);
     const events: StagedEvent[] = [
       ["revocations", "Held", { fleetId: 1, entries: entryOf(0) }],
+      ["registry", "ValidatorAdmitted", { account: accountOf(77), operator: deviceOperator(1) }],
       ...[0, 2].map((subject): StagedEvent => ["shards", "MapRotated", { fleetId: 1, subject, terms, holders }]),
     ];
     stage = await openStage(mesh.at(T + 31, { from: REGISTRAR, contract: "shards", method: "rotate", events }));
@@ -127,6 +137,15 @@ describe("a registrar's names in the explorer", function () {
       ).to.deep.equal(expected);
   });
 
+  it("are searched once for all pages of a list, and again in newer data", async () => {
+    searches = 0;
+    for (const cursor of [9e9, 8e9, 7e9]) await items(`/events?q=pumpe&cursor=${cursor}`);
+    expect(searches).to.equal(1);
+    know(CERTIFIED);
+    await items("/events?q=pumpe");
+    expect(searches).to.equal(2);
+  });
+
   it("reach no request without the key, not even after one with it", async () => {
     await items("/search?q=lamps");
     expect(await (await ask("/overview")).text()).to.contain("fleet 1 (lamps)");
@@ -192,6 +211,7 @@ describe("a registrar's names in the explorer", function () {
         ["/attestation/0", "Attestation of device 0 (Pumpe Süd)"],
         ["/events", "holds device 0 (Pumpe Süd)"],
         ["/revocation", "device 0 (Pumpe Süd)"],
+        ["/validators", "(twin) admitted"],
       ] as const) {
         await open(path);
         await shows(text);
@@ -216,6 +236,27 @@ describe("a registrar's names in the explorer", function () {
         await page.press("#index", "Enter");
         await shows(shown);
       }
+    });
+
+    it("select no device by chance if several names begin with “Device”", async () => {
+      const found = [1, 2].map((i) => ({ kind: "Device", title: `Device A${i} (device ${i})`, path: `/devices/${i}` }));
+      await page.route("**/api/search?*", (route) => route.fulfill({ json: { items: found } }));
+      await open("/revocation", server.key);
+      await page.fill("#index", "Device A");
+      await page.press("#index", "Enter");
+      await page.locator("main form + *").waitFor();
+      expect(await page.innerText("main form + *")).to.contain("Give the index of one of these");
+    });
+
+    it("select the same rows in a list's file as on its page", async () => {
+      await open("/events?q=pumpe", server.key);
+      await shows("holds device 0 (Pumpe Süd)");
+      const [file] = await Promise.all([
+        page.waitForEvent("download"),
+        page.getByRole("link", { name: "CSV" }).click(),
+      ]);
+      expect(file.suggestedFilename()).to.equal("events.csv");
+      expect(await readFile(await file.path(), "utf8")).to.contain("holds device 0");
     });
 
     it("come with the state that the rest of a device's page has, while the registrar's data is older", async () => {

@@ -32,6 +32,23 @@ const AWAY = new ApiError(
 
 /** Sends a request to the explorer's API. @throws ApiError */
 export async function ask<T>(path: string, body?: unknown, stop?: AbortSignal): Promise<T> {
+  const answer = (await (await request(path, body, stop)).json().catch(() => undefined)) as T | undefined;
+  if (answer === undefined) throw AWAY;
+  return answer;
+}
+
+/** Downloads a file of the API with the access key, which a link cannot send. @throws ApiError */
+export async function download(path: string): Promise<void> {
+  const response = await request(path);
+  const content = await response.blob().catch(() => Promise.reject(AWAY));
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(content);
+  link.download = /filename="(.+)"/.exec(response.headers.get("content-disposition") ?? "")?.[1] ?? "";
+  link.click();
+  URL.revokeObjectURL(link.href);
+}
+
+async function request(path: string, body?: unknown, stop?: AbortSignal): Promise<Response> {
   let response: Response;
   try {
     response = await fetch(`/api${path}`, {
@@ -44,10 +61,9 @@ export async function ask<T>(path: string, body?: unknown, stop?: AbortSignal): 
     if (error instanceof DOMException && error.name === "AbortError") throw error;
     throw AWAY;
   }
-  const answer = (await response.json().catch(() => undefined)) as
-    T | { error: { code: string; message: string; advice: string } } | undefined;
-  if (response.ok && answer !== undefined) return answer as T;
-  const { code, message, advice } = (answer as { error: ApiError } | undefined)?.error ?? AWAY;
+  if (response.ok) return response;
+  const answer = (await response.json().catch(() => undefined)) as { error?: ApiError } | undefined;
+  const { code, message, advice } = answer?.error ?? AWAY;
   throw new ApiError(code, message, advice);
 }
 

@@ -4,8 +4,10 @@ import { useEffect, useId, useRef, useState } from "preact/hooks";
 
 import type { Found } from "../found.js";
 import type { ListFilter } from "../lines.js";
-import { ask, withQuery } from "./data.js";
+import { ask, download, withQuery } from "./data.js";
+import { capital } from "./format.js";
 import type { ListParameters } from "./list-parameters.js";
+import { mayReadInventory } from "./names.js";
 import { type Zone, zone } from "./settings.js";
 
 /** Pause after typing before the list is requested. */
@@ -69,22 +71,37 @@ export function Toolbar({
           />
         ) : null}
       </span>
-      {isPrivate ? null : <Downloads path={withQuery(path, place.query)} />}
+      {isPrivate ? null : (
+        <Downloads path={withQuery(path, place.query)} needsKey={mayReadInventory.value && place.get("q") !== ""} />
+      )}
     </div>
   );
 }
 
-/** Links to the files of a list. @param path of the list below `/api`, with its filters */
-export function Downloads({ path }: { path: string }): JSX.Element {
-  const file = (format: string): string => `/api${withQuery(path, `format=${format}`)}`;
+/**
+ * Links to the files of a list.
+ * @param path of the list below `/api`, with its filters
+ * @param needsKey whether the list may be searched by a private name, which finds nothing without the access key
+ */
+export function Downloads({ path, needsKey = false }: { path: string; needsKey?: boolean }): JSX.Element {
+  const [problem, setProblem] = useState<string>();
+  const linkTo = (format: string): JSX.Element => {
+    const file = withQuery(path, `format=${format}`);
+    const withKey = (event: Event): void => {
+      event.preventDefault();
+      setProblem(undefined);
+      download(file).catch((error: unknown) => setProblem(`${capital((error as Error).message)}.`));
+    };
+    return (
+      <a href={`/api${file}`} download onClick={needsKey ? withKey : undefined}>
+        {format.toUpperCase()}
+      </a>
+    );
+  };
   return (
     <span class="downloads">
-      <a href={file("csv")} download>
-        CSV
-      </a>{" "}
-      <a href={file("json")} download>
-        JSON
-      </a>
+      {problem !== undefined && <span role="alert">{problem} </span>}
+      {linkTo("csv")} {linkTo("json")}
     </span>
   );
 }

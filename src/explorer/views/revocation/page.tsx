@@ -217,7 +217,8 @@ async function deviceMeant(text: string): Promise<number | string> {
   // The search puts a device whose whole name is the text first, as "Device 7: name".
   const [first] = devices;
   if (first === undefined) return `No device is known by this name.${whyNoNames()}`;
-  if (devices.length === 1 || first.title.startsWith("Device ")) return Number(first.path.split("/").at(-1));
+  const index = Number(first.path.split("/").at(-1));
+  if (devices.length === 1 || first.title.startsWith(`Device ${index}: `)) return index;
   return `Give the index of one of these: ${devices.map(({ title }) => title).join(", ")}.`;
 }
 

@@ -5,6 +5,7 @@ import type { HistoryLine } from "../addresses/view.js";
 import { presentViews, useData, useTable } from "../../web/data.js";
 import { count, ether } from "../../web/format.js";
 import { HISTORY_COLUMNS, historyKey } from "../../web/history.js";
+import { nameOf } from "../../web/names.js";
 import { Badge, Card, Empty, Facts, From, Hex, Link, Loaded, Name, Time, Title, Words } from "../../web/parts.js";
 import type { PageProps } from "../../web/registry.js";
 import type { DrawsOf, Explanation } from "../draws/view.js";
@@ -37,10 +38,21 @@ function State({ account, state }: Pick<ValidatorLine, "account" | "state">): JS
   );
 }
 
+/** Links to a validator. A gateway without a label has the name of its device. */
+function Validator({ account, operator }: Pick<ValidatorLine, "account" | "operator">): JSX.Element {
+  const device = deviceOfOperator(operator);
+  return (
+    <>
+      <Link kind="validator" value={account} />
+      {device !== undefined && nameOf(account) === undefined && <Name of={`device ${device}`} />}
+    </>
+  );
+}
+
 const NOT_RATED = <span class="quiet">not rated yet</span>;
 
 const COLUMNS: readonly Column<ValidatorLine>[] = [
-  { title: "Validator", sort: "account", width: 1.5, cell: ({ account }) => <Link kind="validator" value={account} /> },
+  { title: "Validator", sort: "account", width: 1.5, cell: (line) => <Validator {...line} /> },
   {
     title: "State",
     cell: ({ account, state, seat }) => (
