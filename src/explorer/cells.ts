@@ -1,4 +1,5 @@
 /** Items of lists as rows of named cells, for downloads and for the search in lists. */
+import { deviceOfOperator } from "../base/statements/device-operator.js";
 import type { Labels } from "./labels.js";
 import type { Part } from "./sentence.js";
 import { solidityName } from "./solidity-names.js";
@@ -58,10 +59,11 @@ function isoTime(seconds: number): string {
 /** Returns the devices that an item refers to, as "device 7", which its cells may have as a bare number or not at all. */
 export function subjectsOf(value: unknown): string[] {
   if (typeof value !== "object" || value === null) return [];
-  const { kind, value: linked, name, device, subject } = value as Readonly<Record<string, unknown>>;
+  const { kind, value: linked, name, device, subject, operator } = value as Readonly<Record<string, unknown>>;
   // The subject of a shard map is a device's index + 1.
   const ofMap = typeof subject === "string" && /^[1-9]\d*$/.test(subject) ? String(BigInt(subject) - 1n) : undefined;
-  const index = kind === "device" ? (linked ?? name) : (device ?? ofMap);
+  const gateway = typeof operator === "string" ? deviceOfOperator(operator) : undefined;
+  const index = kind === "device" ? (linked ?? name) : (device ?? ofMap ?? gateway);
   const own = typeof index === "string" || typeof index === "number" ? [`device ${index}`] : [];
   return [...own, ...Object.values(value).flatMap(subjectsOf)];
 }

@@ -127,6 +127,7 @@ describe("a registrar's names in the explorer", function () {
     ["/events?q=Pumpe+S%C3%BCd", "name", ["Held", "BatchAppended"]],
     ["/attestation/devices?q=SN-0417", "device", [0]],
     ["/shards?q=twin", "subject", ["2"]],
+    ["/validators?q=twin", "account", [accountOf(77)]],
   ] as const;
 
   it("are found by the search within a list", async () => {
