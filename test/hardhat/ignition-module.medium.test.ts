@@ -1,5 +1,5 @@
 /** `swarmkeep/ignition` under the task `ignition deploy` and under `ignition.deploy`. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mock } from "node:test";
 import { pathToFileURL } from "node:url";
@@ -107,6 +107,16 @@ describe("the Ignition module Swarmkeep", () => {
     const { swarmkeep, ignition } = await hre.network.create("default");
     const { anchor } = await swarmkeep.deployTestMesh();
     expect((await ignition.deploy(Paying)).anchor.target).to.equal(anchor);
+  });
+
+  it("keeps the journal of another chain when a script uses its deployment id on the development node", async () => {
+    const folder = join(hre.config.paths.ignition, "deployments", "production");
+    const [path, journal] = [join(folder, "journal.jsonl"), '\n{"chainId":100,"type":"DEPLOYMENT_INITIALIZE"}'];
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(path, journal);
+    const outcome = await byScript({ deploymentId: "production" }).catch(String);
+    expect(readFileSync(path, "utf8")).to.equal(journal);
+    expect(outcome).to.match(/100.*31337/);
   });
 
   it("resumes a deployment on the same chain, and repeats it on a new one", async () => {
