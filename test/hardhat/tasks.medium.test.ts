@@ -1,6 +1,6 @@
 /** The plugin's settings, and what its tasks do without a mesh. test/e2e/hardhat-swarm.scenario.test.ts runs one. */
 import { once } from "node:events";
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { dirname, join } from "node:path";
 
@@ -11,6 +11,7 @@ import { areFree } from "../../src/base/net/free-ports.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
 import { clearFolder, markAsDisposable } from "../../src/hardhat/tasks/disposable-folder.js";
 import { districtsOf } from "../../src/local/sample-districts.js";
+import { openWorkspace } from "../../src/local/workspace.js";
 import { OWN_MESH } from "../../src/terminal/contexts.js";
 import { removeScratchFolders, scratchFolder } from "../base/runtime/scratch.js";
 import { codeOf } from "../errors.js";
@@ -68,6 +69,16 @@ describe("the Hardhat plugin", () => {
     await expectFailure(["swarm"], {}, /\(folder-not-empty\)\n.*swarmkeep\.folder/);
     expect(readdirSync(config.swarmkeep.folder)).to.deep.equal(["Mine.sol"]);
     expect(await areFree([port])).to.equal(true);
+  });
+
+  it("leaves a mesh of another chain in its folder, and names the setting to change", async () => {
+    const { tasks, config } = await projectWith({ swarmkeep: { port: await lastingPort() } });
+    const lasting = { role: OWN_MESH, persist: true, fresh: false, validators: 4, node: "geth" } as const;
+    const { folder, passphrase, passphraseFile } = await openWorkspace(config.swarmkeep.folder, lasting);
+    await folder.close();
+    const { message } = await failureOf(tasks.getTask("swarm").run({}));
+    expect(message).to.match(/\(mesh-differs\)\n.*swarmkeep\.folder/);
+    expect(readFileSync(passphraseFile, "utf8")).to.contain(passphrase);
   });
 
   it("deletes only a folder that it has marked, and that no mesh is using", async () => {

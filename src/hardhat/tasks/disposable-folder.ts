@@ -1,13 +1,13 @@
 /**
  * The folder of `hardhat swarm`. Its mesh ends with the node in the same process, so the next start deletes it. Any other
- * mesh's folder is only renamed, as usual.
+ * mesh's folder is refused, or renamed if its node was at the same address.
  */
 import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { hasDataFolder, openDataFolder } from "../../base/runtime/data-folder.js";
-import { SwarmkeepError } from "../../base/runtime/errors.js";
+import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
 import { isLockEntry } from "../../base/runtime/lock.js";
 import { OWN_MESH } from "../../terminal/contexts.js";
 
@@ -31,6 +31,18 @@ export async function clearFolder(folder: string): Promise<void> {
   // Rename it under its lock, so that neither a running mesh nor half of a folder is left at its path.
   const earlier = await (await openDataFolder(folder, OWN_MESH)).setAside();
   await rm(earlier, { recursive: true });
+}
+
+/** Replaces the error of `up` for a folder with another chain's mesh, whose advice names options that the task lacks. */
+export function explainOtherMesh(folder: string, cause: unknown): unknown {
+  if (!hasCode(cause, "mesh-differs")) return cause;
+  return new SwarmkeepError(`${folder} has a mesh of another chain`, {
+    kind: "usage",
+    code: "mesh-differs",
+    advice: "Move that folder away, or set swarmkeep.folder in hardhat.config.ts to a folder that does not exist yet.",
+    details: { folder },
+    cause,
+  });
 }
 
 /** A folder with other files would become the mesh's, and be deleted with it. */

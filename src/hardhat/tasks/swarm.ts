@@ -13,7 +13,7 @@ import { LIMITS } from "../../local/limits.js";
 import { tuneForColdCode } from "../../local/start-tuning.js";
 import { HOST, NETWORK } from "../config.js";
 import { throwForHardhat } from "../plugin-error.js";
-import { clearFolder, markAsDisposable } from "./disposable-folder.js";
+import { clearFolder, explainOtherMesh, markAsDisposable } from "./disposable-folder.js";
 
 /** Starts the network `node` of the config, as `hardhat node` does. */
 async function startNode({ network }: HardhatRuntimeEnvironment, port: number): Promise<JsonRpcServer> {
@@ -75,6 +75,8 @@ async function run(hre: HardhatRuntimeEnvironment, givenDevices: string | undefi
       },
       onReady: (mesh) => report(rpc, mesh),
     });
+  } catch (error) {
+    throw explainOtherMesh(folder, error);
   } finally {
     void node.close();
   }
