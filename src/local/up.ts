@@ -2,6 +2,7 @@
 
 import { type Command, Option } from "commander";
 
+import { observeDelays } from "../base/runtime/activity.js";
 import { hasDataFolder } from "../base/runtime/data-folder.js";
 import { SwarmkeepError } from "../base/runtime/errors.js";
 import { parseCount, checkedScope, parseDuration } from "../base/runtime/option-values.js";
@@ -258,6 +259,8 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       if (script.report !== undefined) script.report(local, contextName);
       else if (local.elsewhere.length > 0) reportSpread(context, local);
       else await reportReady(context, local, next, custody, acme, contextName);
+      // Nobody waits for the work in the background, which reports its own failures.
+      observeDelays(undefined);
       void keepRenewing(local, progress, { scopes, hasAcme: acme !== undefined });
       void runRegistrar(local, progress);
     },
