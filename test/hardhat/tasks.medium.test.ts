@@ -9,7 +9,7 @@ import { HardhatPluginError } from "hardhat/plugins";
 
 import { areFree } from "../../src/base/net/free-ports.js";
 import { openDataFolder } from "../../src/base/runtime/data-folder.js";
-import { clearFolder, markAsDisposable } from "../../src/hardhat/tasks/disposable-folder.js";
+import { markAsDisposable, renewFolder } from "../../src/hardhat/tasks/disposable-folder.js";
 import { districtsOf } from "../../src/local/sample-districts.js";
 import { openWorkspace } from "../../src/local/workspace.js";
 import { OWN_MESH } from "../../src/terminal/contexts.js";
@@ -86,14 +86,21 @@ describe("the Hardhat plugin", () => {
     const folder = await openDataFolder(path, OWN_MESH);
     await folder.close();
     writeFileSync(join(path, ".gitignore"), "*\n");
-    await clearFolder(path);
-    expect(existsSync(join(path, "folder.json"))).to.equal(true);
+    writeFileSync(join(path, "passphrase"), "");
+    await renewFolder(path);
+    expect(existsSync(join(path, "passphrase"))).to.equal(true);
 
     markAsDisposable(path);
+    writeFileSync(join(path, "start.json"), JSON.stringify({ persist: true }));
+    await renewFolder(path);
+    expect(existsSync(join(path, "passphrase")), "a mesh with its own chain").to.equal(true);
+
+    writeFileSync(join(path, "start.json"), JSON.stringify({ rpc: { url: "http://127.0.0.1:8545" } }));
     const running = await openDataFolder(path, OWN_MESH);
-    expect(await codeOf(clearFolder(path)).finally(() => running.close())).to.equal("folder-locked");
-    await clearFolder(path);
-    expect(readdirSync(dirname(path))).to.deep.equal([]);
+    expect(await codeOf(renewFolder(path)).finally(() => running.close())).to.equal("folder-locked");
+    await renewFolder(path);
+    expect(readdirSync(dirname(path))).to.deep.equal(["mesh"]);
+    expect(readdirSync(path)).to.include(".gitignore").and.not.include("passphrase");
   });
 
   it("divides any number of sample devices among the districts, filling one after the other", () => {

@@ -6,6 +6,7 @@ import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import * as v from "../../base/encoding/schema.js";
 import { hasDataFolder, openDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
 import { isLockEntry } from "../../base/runtime/lock.js";
@@ -16,21 +17,37 @@ const MARK = {
   file: ".gitignore",
   text: "# The keys and logs of `hardhat swarm`, whose next start deletes this folder.\n*\n",
 } as const;
+/** The settings of src/local/workspace.ts, whose module takes too long to load a second time. */
+const STATE_FILE = "start.json";
+const ON_A_NODE = v.object({ rpc: v.anyObject });
 
-/** Call it when the mesh has started. The logs of a start that failed are then kept. */
+/** Call it only for a folder whose mesh is on the task's own node. */
 export function markAsDisposable(folder: string): void {
   writeFileSync(join(folder, MARK.file), MARK.text);
 }
 
-/** Deletes a marked folder. @throws SwarmkeepError `folder-locked`, `folder-role`, `folder-not-empty` */
-export async function clearFolder(folder: string): Promise<void> {
-  if (!existsSync(folder)) return;
-  if (!(await hasDataFolder(folder))) return expectEmpty(folder);
-  const mark = join(folder, MARK.file);
-  if (!existsSync(mark) || readFileSync(mark, "utf8") !== MARK.text) return;
-  // Rename it under its lock, so that neither a running mesh nor half of a folder is left at its path.
-  const earlier = await (await openDataFolder(folder, OWN_MESH)).setAside();
-  await rm(earlier, { recursive: true });
+/**
+ * Deletes a marked folder, and marks the new one before any key is in it. Leaves another mesh's folder as it is.
+ * @throws SwarmkeepError `folder-locked`, `folder-role`, `folder-not-empty`
+ */
+export async function renewFolder(path: string): Promise<void> {
+  if (await hasDataFolder(path)) {
+    if (!isMarked(path)) return;
+    // Rename it under its lock, so that neither a running mesh nor half of a folder is left at its path.
+    const earlier = await (await openDataFolder(path, OWN_MESH)).setAside();
+    await rm(earlier, { recursive: true });
+  } else if (existsSync(path)) expectEmpty(path);
+  const folder = await openDataFolder(path, OWN_MESH);
+  markAsDisposable(path);
+  await folder.close();
+}
+
+/** The mark does not count for a mesh with its own chain, which `up` may have founded after an interrupted start. */
+function isMarked(folder: string): boolean {
+  const read = (name: string): string | undefined =>
+    existsSync(join(folder, name)) ? readFileSync(join(folder, name), "utf8") : undefined;
+  const state = read(STATE_FILE);
+  return read(MARK.file) === MARK.text && (state === undefined || v.tryJson(ON_A_NODE, state) !== undefined);
 }
 
 /** Replaces the error of `up` for a folder with another chain's mesh, whose advice names options that the task lacks. */

@@ -13,7 +13,7 @@ import { LIMITS } from "../../local/limits.js";
 import { tuneForColdCode } from "../../local/start-tuning.js";
 import { HOST, NETWORK } from "../config.js";
 import { throwForHardhat } from "../plugin-error.js";
-import { clearFolder, explainOtherMesh, markAsDisposable } from "./disposable-folder.js";
+import { explainOtherMesh, markAsDisposable, renewFolder } from "./disposable-folder.js";
 
 /** Starts the network `node` of the config, as `hardhat node` does. */
 async function startNode({ network }: HardhatRuntimeEnvironment, port: number): Promise<JsonRpcServer> {
@@ -60,7 +60,7 @@ async function run(hre: HardhatRuntimeEnvironment, givenDevices: string | undefi
   const node = await startNode(hre, port);
   tuneForColdCode();
   try {
-    await clearFolder(folder);
+    await renewFolder(folder);
     await runLocalMesh({
       ...settings,
       devices,
@@ -70,6 +70,7 @@ async function run(hre: HardhatRuntimeEnvironment, givenDevices: string | undefi
       oneProcess: true,
       artifacts: [paths.artifacts, deployments],
       onSigning({ link }) {
+        // The folder is a new one if that of `deploy.ts` was renamed.
         markAsDisposable(folder);
         console.log(`\nexplorer  ${link("/")}\n`);
       },
