@@ -18,8 +18,9 @@ export const TASKS: NonNullable<HardhatPlugin["tasks"]> = [
     .addPositionalArgument({ name: "name", description: "The name of the device, such as lamp-1" })
     .addOption({
       name: "fleet",
-      description: "The name of its fleet, which gives the scope grp:local/NAME",
-      defaultValue: "devices",
+      description: "The name of its fleet, which gives the scope grp:local/NAME (default: devices)",
+      type: ArgumentType.STRING_WITHOUT_DEFAULT,
+      defaultValue: undefined,
     })
     .setAction(() => import("./tasks/add.js"))
     .build(),

@@ -25,6 +25,7 @@ import { withLedger } from "../committee/client/ledger.js";
 import type { DeployModule } from "../committee/client/module-deployer.js";
 import { type ExplorerAddress, linkTo } from "./explorer-links.js";
 import { explorerAddress } from "./explorer-process.js";
+import { fleetFor } from "./fleet-choice.js";
 import { LIMITS } from "./limits.js";
 import { joinLocally } from "./local-join.js";
 import { nothingRunning, untilRead } from "./local-mesh.js";
@@ -40,7 +41,6 @@ import { PASSPHRASE_FILE } from "./workspace.js";
 
 /** How long a script waits while another one registers devices. */
 const LOCKED_MILLISECONDS = 120_000;
-const DEFAULT_FLEET = "devices";
 /** Hardhat's usual folders. Ignition's copies outlast the next compilation, which may use another build profile. */
 const ARTIFACTS = ["artifacts", "ignition/deployments"];
 /**
@@ -156,9 +156,10 @@ export interface OpenMesh extends LocalMeshAddresses {
    */
   addFleet(name: string, devices: readonly string[], options?: FleetOptions): Promise<FleetDevice[]>;
   /**
-   * Registers a device in a named fleet, and has it join: `npx hardhat swarm add`. A repeated call returns the same device.
-   * @param fleet `devices` by default, whose scope is `grp:local/devices`
-   * @throws SwarmkeepError `revoked`, and those of `addFleet`
+   * Registers a device in a named fleet, and has it join with a P-256 key: `npx hardhat swarm add`. If a device of that
+   * name exists, it returns that one.
+   * @param fleet for a new device `devices` by default, whose scope is `grp:local/devices`
+   * @throws SwarmkeepError `revoked`, `name-in-other-fleet`, `bad-name`, and those of `addFleet`
    */
   addDevice(name: string, fleet?: string): Promise<AddedDevice>;
   /**
@@ -310,7 +311,8 @@ export async function openLocalMesh(folder: string): Promise<OpenMesh> {
       return { index: Number(base), fleet: Number(fleet), folder: path, passphrase: await device.passphrase(path) };
     },
     addFleet,
-    async addDevice(name, fleetName = DEFAULT_FLEET) {
+    async addDevice(name, givenFleet) {
+      const fleetName = await withSession(registrar, (session) => fleetFor(session, name, givenFleet));
       const [device] = await addFleet(fleetName, [name]);
       if (device === undefined) throw revokedName(name);
       const { certificate, isChanged } = await joinLocally(device);

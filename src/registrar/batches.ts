@@ -42,7 +42,7 @@ export function isName(name: string): boolean {
 
 export function expectName(name: string): void {
   if (isName(name)) return;
-  throw new SwarmkeepError(`${JSON.stringify(name)} is not a valid name for a batch`, {
+  throw new SwarmkeepError(`${JSON.stringify(name)} is not a valid name for a fleet or a batch`, {
     kind: "usage",
     code: "bad-name",
     advice: "Use 1 to 64 letters, digits, dots, hyphens and underscores.",

@@ -7,7 +7,9 @@ import { expect } from "chai";
 import { JsonRpcProvider } from "ethers";
 
 import { type MeshContracts, addressesOf, contractsAt } from "../../src/api/contracts.js";
+import { openLocalMesh } from "../../src/api/local.js";
 import { areFree } from "../../src/base/net/free-ports.js";
+import { codeOf } from "../errors.js";
 import { lastingPort } from "../ports.js";
 import { linksIn } from "./hardhat-pages.js";
 import { type Terminal, Terminals, commandWith, outputOf, partsOf, withoutNpx } from "./hardhat-terminals.js";
@@ -73,6 +75,15 @@ describe("hardhat swarm", function () {
       .that.contains("is revoked (revoked)");
   });
 
+  it("keeps a name in one fleet", async () => {
+    const [index] = partsOf(await succeeds("npx hardhat swarm add meter-1 --fleet meters"), /as device (\d+)/);
+    const mesh = await openLocalMesh(terminals.folder);
+    const known = { index: Number(index), scope: "grp:local/meters", isNew: false };
+    expect(await mesh.addDevice("meter-1")).to.include(known);
+    expect(await codeOf(mesh.addDevice("meter-1", "pumps"))).to.equal("name-in-other-fleet");
+    expect(await codeOf(mesh.addDevice(" "))).to.equal("bad-name");
+  });
+
   it("rotates the committee on request, and keeps the key", async () => {
     const { groupKeys, rotation } = contracts;
     const [key, requests] = [
@@ -131,6 +142,7 @@ describe("hardhat swarm", function () {
     const again = terminals.type(withoutNpx(`${SWARM} --devices 0`));
     expect(await again.prints("genesis of mesh")).not.to.match(/Continuing|earlier data/);
     expect(readdirSync(terminals.cwd).filter((name) => name.startsWith(".swarmkeep"))).to.have.length(1);
+    expect(readdirSync(terminals.folder), "before the start is complete").to.include(".gitignore");
     await eventually("validators start", async () => processesOfMesh().length > 0 || undefined);
     await again.interrupt("SIGKILL");
     await eventually("all processes end", async () => processesOfMesh().length === 0 || undefined);

@@ -1,7 +1,7 @@
 // A new meter submits a reading, is revoked, and tries again. Needs a running `npx hardhat swarm`.
 import { network } from "hardhat";
 import { contractAudience, messageArgument } from "swarmkeep/contracts";
-import { KEY_TYPE, openDevice } from "swarmkeep/device";
+import { openDevice } from "swarmkeep/device";
 import { exitWithError } from "swarmkeep/local";
 
 import ReadingsModule from "../ignition/modules/Readings.js";
@@ -15,8 +15,6 @@ const audience = contractAudience(chainId, await readings.getAddress());
 
 const meter = await mesh.addDevice(`meter-${Date.now()}`, "meters");
 const { agent } = await openDevice(meter.folder, meter.passphrase);
-// Contracts can verify signatures of P-256, but not of the default Ed25519.
-await agent.renew({ newKey: KEY_TYPE.p256 });
 console.log(`${meter.name} has joined as device ${meter.index}.`);
 
 // Any account can submit a device's reading.

@@ -5,7 +5,7 @@ import { shellWord } from "../../base/statements/shell.js";
 import { visibleText } from "../../base/statements/text.js";
 import { meshAction } from "./mesh-action.js";
 
-export default meshAction<{ name: string; fleet: string }>(async (mesh, { name, fleet }) => {
+export default meshAction<{ name: string; fleet: string | undefined }>(async (mesh, { name, fleet }) => {
   const device = await mesh.addDevice(name, fleet);
   const how = device.isNew ? "has joined" : "had already joined";
   console.log(`${visibleText(name)} ${how} as device ${device.index}, with a certificate for ${device.scope}.\n`);

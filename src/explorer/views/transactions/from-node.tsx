@@ -26,7 +26,7 @@ export function FromNode({ hash }: { hash: string }): JSX.Element {
             </p>
             {mined?.ok === false ? <Reason hash={hash} /> : null}
             <BriefEvents events={one.project?.events ?? []} />
-            <p class="quiet">The mesh's index does not have this transaction. It is shown as the node reports it.</p>
+            <p class="quiet">It is shown as the node reports it. The lists have only the mesh's own transactions.</p>
           </Card>
           <Card title="Facts">
             <Facts
