@@ -211,6 +211,7 @@ describe("a founder's backup", () => {
       const local = {
         workspace: { folder: { path: mesh, file: (...names: string[]) => join(mesh, ...names) } },
         mesh: { rpc: [] },
+        ledger: { addresses: {} },
         running: { validators: [] },
       } as unknown as LocalMesh;
       const report = () => reportReady(context, local, [], { next: [] } as unknown as FirstKey, undefined, undefined);
