@@ -158,7 +158,7 @@ function scenario(storedBy: Version): void {
         expect(line?.custodians.map(({ pin, shares }) => [pin, shares])).to.have.deep.members(
           custodians.map(({ pin, shares }) => [pin, shares]),
         );
-        expect(await read(`/keys/${customer}/${line?.keyId}`)).to.deep.equal(line);
+        expect(await read(`/keys/${customer}/${line?.keyId}`)).to.deep.equal({ ...line, down: [] });
       }
     });
   });
