@@ -12,9 +12,11 @@ export const OWN_CLIENT = "Swarmkeep/";
 /**
  * Returns whether the node is a chain of `swarmkeep up`. For Ignition, such a chain answers some of Hardhat's methods,
  * but it mines by its own timer, and lets no client change its state or time.
+ * @param node one that answers `hardhat_getAutomine`, and so `hardhat_metadata` too
+ * @throws the node's error, which must not count as "no"
  */
 export async function isChainOfUp(node: Pick<Endpoint, "send">): Promise<boolean> {
-  const { clientVersion } = v.fieldsOf(await node.send("hardhat_metadata").catch(() => undefined));
+  const { clientVersion } = v.fieldsOf(await node.send("hardhat_metadata"));
   return typeof clientVersion === "string" && clientVersion.startsWith(OWN_CLIENT);
 }
 

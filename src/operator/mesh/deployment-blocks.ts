@@ -20,12 +20,13 @@ const IDLE_SECONDS = 30;
  * the method.
  */
 export async function minesOnDemand(endpoint: JsonRpc): Promise<boolean> {
+  const ask = async (): Promise<boolean> =>
+    (await endpoint.send("hardhat_getAutomine")) === true && !(await isChainOfUp(endpoint));
   // Retry connection errors. Treating one as "no" would make the deployment wait for blocks that never come.
-  const asked = retry(() => endpoint.send("hardhat_getAutomine"), {
+  return retry(ask, {
     attempts: 3,
     delayAfter: (error) => (error instanceof LedgerError && error.code !== "rpc" ? 200 : undefined),
-  });
-  return (await asked.catch(() => false)) === true && !(await isChainOfUp(endpoint));
+  }).catch(() => false);
 }
 
 /**

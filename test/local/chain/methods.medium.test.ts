@@ -92,6 +92,14 @@ describe("the port of a kept chain", () => {
     expect(refusal).to.have.property("code", "not-development-chain");
   });
 
+  it("does not pass as a development node if the question for its metadata fails", async () => {
+    const lost = new Error("the connection was reset");
+    const send = (method: string) => (method === "hardhat_metadata" ? Promise.reject(lost) : client.rpc(method));
+    const endpoint = { chainId: LOCAL_CHAIN_ID, label: "chain", send };
+    expect(await expectDevelopmentChain(endpoint).catch((error: unknown) => error)).to.equal(lost);
+    expect(await minesOnDemand(endpoint)).to.equal(false);
+  });
+
   it("sets any balance, as scripts do that fund or drain an account", async () => {
     for (const amount of ["0x7", "0x5", "0x0"]) {
       await client.rpc("hardhat_setBalance", STRANGER, amount);
