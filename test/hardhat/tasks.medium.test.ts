@@ -1,6 +1,6 @@
 /** The plugin's settings, and what its tasks do without a mesh. test/e2e/hardhat-swarm.scenario.test.ts runs one. */
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { dirname, join } from "node:path";
 
@@ -101,6 +101,16 @@ describe("the Hardhat plugin", () => {
     await renewFolder(path);
     expect(readdirSync(dirname(path))).to.deep.equal(["mesh"]);
     expect(readdirSync(path)).to.include(".gitignore").and.not.include("passphrase");
+  });
+
+  it("deletes the keys behind a linked folder, and keeps the link", async () => {
+    const [target, link] = [join(await scratchFolder(), "mesh"), join(await scratchFolder(), "link")];
+    await renewFolder(target);
+    writeFileSync(join(target, "passphrase"), "");
+    symlinkSync(target, link);
+    await renewFolder(link);
+    expect(readdirSync(target)).to.include(".gitignore").and.not.include("passphrase");
+    expect(readlinkSync(link)).to.equal(target);
   });
 
   it("divides any number of sample devices among the districts, filling one after the other", () => {

@@ -2,7 +2,7 @@
  * The folder of `hardhat swarm`. Its mesh ends with the node in the same process, so the next start deletes it. Any other
  * mesh's folder is refused, or renamed if its node was at the same address.
  */
-import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync, realpathSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -30,7 +30,9 @@ export function markAsDisposable(folder: string): void {
  * Deletes a marked folder, and marks the new one before any key is in it. Leaves another mesh's folder as it is.
  * @throws SwarmkeepError `folder-locked`, `folder-role`, `folder-not-empty`
  */
-export async function renewFolder(path: string): Promise<void> {
+export async function renewFolder(given: string): Promise<void> {
+  // Deleting a link would leave the keys at its target.
+  const path = existsSync(given) ? realpathSync(given) : given;
   if (await hasDataFolder(path)) {
     if (!isMarked(path)) return;
     // Rename it under its lock, so that neither a running mesh nor half of a folder is left at its path.
