@@ -259,7 +259,7 @@ export async function up(context: CommandContext, options: UpOptions, script: Sc
       if (script.report !== undefined) script.report(local, contextName);
       else if (local.elsewhere.length > 0) reportSpread(context, local);
       else await reportReady(context, local, next, custody, acme, contextName);
-      // Nobody waits for the work in the background, which reports its own failures.
+      // The remaining work runs in the background, and reports its own failures.
       observeDelays(undefined);
       void keepRenewing(local, progress, { scopes, hasAcme: acme !== undefined });
       void runRegistrar(local, progress);
