@@ -1,4 +1,5 @@
 /** A summary of a local mesh, for a developer. `swarmkeep mesh status` and `swarmkeep fleet list` have the details. */
+import { uplink } from "../base/net/link-speed.js";
 import type { DeviceState } from "../fleet/answers/answers.js";
 import { describeSigning, meshStatus } from "../operator/mesh/mesh-status.js";
 import { withAnswers } from "../registrar/answers.js";
@@ -18,6 +19,7 @@ export interface LocalStatus {
     /** Why it is not ready; undefined if it is. */
     readonly problem: string | undefined;
   }[];
+  /** Empty while the committee cannot sign, since the states of devices come from its members. */
   readonly fleets: readonly {
     readonly fleet: number;
     readonly scopes: readonly string[];
@@ -28,10 +30,10 @@ export interface LocalStatus {
 
 /** @internal */
 export async function localStatus(session: RegistrarSession): Promise<LocalStatus> {
-  const [status, fleets] = await Promise.all([
-    session.connected(({ ledger }) => meshStatus(ledger)),
-    withAnswers(session, {}, (answers) => answers.fleets()),
-  ]);
+  // The validators are on this machine, so a silent one gets no allowance for a slow link.
+  const status = await session.connected(({ ledger }) => uplink.promptly(() => meshStatus(ledger)));
+  // Counting would wait long for silent validators.
+  const fleets = status.signing.canSign ? await withAnswers(session, {}, (answers) => answers.fleets()) : [];
   return {
     epoch: status.office?.epoch ?? 0,
     canSign: status.signing.canSign,

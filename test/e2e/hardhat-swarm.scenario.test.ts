@@ -123,6 +123,16 @@ describe("hardhat swarm", function () {
     await eventually("the committee signs", async () => (await terminals.type(STATUS).ended).code === 0 || undefined);
   });
 
+  it("reports a committee that cannot sign while the validators are paused", async () => {
+    const listed = execFileSync("ps", ["-A", "-o", "pid,args"], { encoding: "utf8" }).split("\n");
+    const host = listed.find((line) => line.includes("host-main.js") && line.includes(terminals.folder));
+    const pid = Number.parseInt(host ?? expect.fail("the validators have no process"), 10);
+    process.kill(pid, "SIGSTOP");
+    const { code, output } = await terminals.type(STATUS).ended.finally(() => process.kill(pid, "SIGCONT"));
+    expect(code, output).to.equal(1);
+    expect(output).to.contain("cannot sign: 0 validators are ready").and.not.contain("Devices");
+  });
+
   it("keeps its keys out of git, and stops everything on Ctrl-C, also beside an open WebSocket", async () => {
     execFileSync("git", ["init", "-q", terminals.cwd]);
     const untracked = execFileSync("git", ["-C", terminals.cwd, "status", "--porcelain"], { encoding: "utf8" });

@@ -17,7 +17,8 @@ export default meshAction(async (mesh) => {
   console.log(`The committee of epoch ${epoch} ${canSign ? "signs" : "cannot sign"}: ${signing}.`);
   for (const { account, seat, problem } of validators.toSorted((a, b) => (a.seat ?? Infinity) - (b.seat ?? Infinity)))
     console.log(`  ${(seat ? `seat ${seat}` : "spare").padEnd(9)} ${account}  ${visibleText(problem ?? "ready")}`);
+  if (!canSign) return errorResult(status);
   console.log(fleets.length === 0 ? "\nNo devices yet. Add one with `npx hardhat swarm add NAME`." : "\nDevices:");
   for (const fleet of fleets) console.log(describeFleet(fleet));
-  return canSign ? successfulResult(status) : errorResult(status);
+  return successfulResult(status);
 });
