@@ -171,13 +171,14 @@ describe("instance leases", () => {
   });
 
   /**
-   * Waits until connections and disks have made as much progress as within a second. They take real time, more on a
-   * busy machine, where a timer alone would end too early.
+   * Waits until the disk has been idle for 20 turns of the event loop, in which requests on loopback end too. Both take
+   * real time, more on a busy machine, where a timer alone would end too early.
    */
   async function settle(): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, 8));
-    const isWriting = (): boolean => process.getActiveResourcesInfo().some((name) => name.startsWith("FSReq"));
-    for (let turn = 0; turn < 20 || isWriting(); turn++) await new Promise((resolve) => setImmediate(resolve));
+    // Node lists the closing of a file under a name of its own.
+    const isWriting = (): boolean => process.getActiveResourcesInfo().some((name) => /^(FS|Close)Req/.test(name));
+    for (let idle = 0; idle < 20; idle = isWriting() ? 0 : idle + 1) await new Promise(setImmediate);
   }
 
   /** Advances the time by seconds until the condition is true. */
