@@ -1,6 +1,15 @@
 /** The plugin's settings, and what its tasks do without a mesh. test/e2e/hardhat-swarm.scenario.test.ts runs one. */
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, readdirSync, readlinkSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:net";
 import { dirname, join } from "node:path";
 
@@ -87,6 +96,7 @@ describe("the Hardhat plugin", () => {
     await folder.close();
     writeFileSync(join(path, ".gitignore"), "*\n");
     writeFileSync(join(path, "passphrase"), "");
+    writeFileSync(join(path, "start.json"), JSON.stringify({ rpc: { url: "http://127.0.0.1:8545" } }));
     await renewFolder(path);
     expect(existsSync(join(path, "passphrase"))).to.equal(true);
 
@@ -111,6 +121,23 @@ describe("the Hardhat plugin", () => {
     await renewFolder(link);
     expect(readdirSync(target)).to.include(".gitignore").and.not.include("passphrase");
     expect(readlinkSync(link)).to.equal(target);
+  });
+
+  it("takes over the folder of a failed `up` only if it has no other files", async () => {
+    const path = await scratchFolder();
+    await (await openDataFolder(path, OWN_MESH)).close();
+    writeFileSync(join(path, "Mine.sol"), "");
+    expect(await codeOf(renewFolder(path))).to.equal("folder-not-empty");
+    rmSync(join(path, "Mine.sol"));
+    await renewFolder(path);
+    expect(readdirSync(path)).to.include(".gitignore");
+  });
+
+  it("creates a link's target again, which is missing after a kill during the deletion", async () => {
+    const [target, link] = [join(await scratchFolder(), "mesh"), join(await scratchFolder(), "link")];
+    symlinkSync(target, link);
+    await renewFolder(link);
+    expect(readdirSync(target)).to.include(".gitignore");
   });
 
   it("divides any number of sample devices among the districts, filling one after the other", () => {

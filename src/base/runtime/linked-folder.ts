@@ -9,8 +9,8 @@ import { SwarmkeepError, fileError, systemCode } from "./errors.js";
 export const MOST_LINKS = 40;
 
 /**
- * Same as `makeFolder`, but also creates the missing target of each link in the path. This is only for devices: a
- * validator must not begin with an empty folder because a disk is not mounted.
+ * Same as `makeFolder`, but also creates the missing target of each link in the path. This is only for devices and
+ * disposable meshes: a validator must not begin with an empty folder because a disk is not mounted.
  * @throws SwarmkeepError `file-forbidden` for another user's link, and those of `makeFolder`
  */
 export async function makeLinkedFolder(path: string, mode = PRIVATE_FOLDER): Promise<void> {

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import * as v from "../../base/encoding/schema.js";
 import { hasDataFolder, openDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
+import { makeLinkedFolder } from "../../base/runtime/linked-folder.js";
 import { isLockEntry } from "../../base/runtime/lock.js";
 import { OWN_MESH } from "../../terminal/contexts.js";
 
@@ -31,14 +32,17 @@ export function markAsDisposable(folder: string): void {
  * @throws SwarmkeepError `folder-locked`, `folder-role`, `folder-not-empty`
  */
 export async function renewFolder(given: string): Promise<void> {
+  // A link has no target if the previous start was killed during the deletion.
+  await makeLinkedFolder(given);
   // Deleting a link would leave the keys at its target.
-  const path = existsSync(given) ? realpathSync(given) : given;
-  if (await hasDataFolder(path)) {
-    if (!isMarked(path)) return;
+  const path = realpathSync(given);
+  const isDataFolder = await hasDataFolder(path);
+  if (isDataFolder && isMarked(path)) {
     // Rename it under its lock, so that neither a running mesh nor half of a folder is left at its path.
     const earlier = await (await openDataFolder(path, OWN_MESH)).setAside();
     await rm(earlier, { recursive: true });
-  } else if (existsSync(path)) expectEmpty(path);
+  } else if (isDataFolder && existsSync(join(path, STATE_FILE))) return;
+  else expectEmpty(path);
   const folder = await openDataFolder(path, OWN_MESH);
   markAsDisposable(path);
   await folder.close();
@@ -64,9 +68,9 @@ export function explainOtherMesh(folder: string, cause: unknown): unknown {
   });
 }
 
-/** A folder with other files would become the mesh's, and be deleted with it. */
+/** A folder with other files would become the mesh's, and be deleted with it. A failed `up` leaves a folder.json. */
 function expectEmpty(folder: string): void {
-  if (readdirSync(folder).every(isLockEntry)) return;
+  if (readdirSync(folder).every((name) => name === "folder.json" || isLockEntry(name))) return;
   throw new SwarmkeepError(`${folder} has other files than those of a mesh`, {
     kind: "usage",
     code: "folder-not-empty",
