@@ -1,6 +1,8 @@
 /** Chooses the fleet for a device that a script or task adds by name. A name has to find one device in the whole mesh. */
 import { SwarmkeepError, hasCode } from "../base/runtime/errors.js";
 import { quotedText } from "../base/statements/text.js";
+import type { KnownDevice } from "../fleet/answers/answers.js";
+import { isSameLabel } from "../fleet/inventory/labels.js";
 import { withAnswers } from "../registrar/answers.js";
 import type { RegistrarSession } from "../registrar/session.js";
 
@@ -18,9 +20,11 @@ export async function fleetFor(session: RegistrarSession, name: string, given: s
       advice: "Give a name, such as lamp-1.",
     });
   }
-  const known = await withAnswers(session, {}, async (answers) =>
-    answers.fleetNames().get((await answers.find(`name:${name}`)).fleet),
-  ).catch((error: unknown) => {
+  const known = await withAnswers(session, {}, async (answers) => {
+    const device = await answers.find(`name:${name}`);
+    expectNameAsSerial(device, name);
+    return answers.fleetNames().get(device.fleet);
+  }).catch((error: unknown) => {
     if (!hasCode(error, "no-such-device")) throw error;
     return undefined;
   });
@@ -30,5 +34,16 @@ export async function fleetFor(session: RegistrarSession, name: string, given: s
     code: "name-in-other-fleet",
     advice: "Choose another name for the new device, or leave out the fleet to get that one.",
     details: { fleet: known },
+  });
+}
+
+/** A fleet finds a device by its serial number. For any other, it would register a second device with this name. */
+function expectNameAsSerial(device: KnownDevice, name: string): void {
+  if (isSameLabel("serial", device.serialNumber ?? undefined, device.name ?? undefined)) return;
+  throw new SwarmkeepError(`${quotedText(name)} is the name of device ${device.index}, which a list has added`, {
+    kind: "usage",
+    code: "bad-name",
+    advice: "Choose another name for the new device.",
+    details: { index: device.index },
   });
 }

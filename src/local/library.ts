@@ -157,7 +157,7 @@ export interface OpenMesh extends LocalMeshAddresses {
   addFleet(name: string, devices: readonly string[], options?: FleetOptions): Promise<FleetDevice[]>;
   /**
    * Registers a device in a named fleet, and has it join with a P-256 key: `npx hardhat swarm add`. If a device of that
-   * name exists, it returns that one.
+   * name exists, it returns that one, or refuses the name if that device has another serial number.
    * @param fleet for a new device `devices` by default, whose scope is `grp:local/devices`
    * @throws SwarmkeepError `revoked`, `name-in-other-fleet`, `bad-name`, and those of `addFleet`
    */
