@@ -20,6 +20,7 @@ const WIDE_CHANGE = [
   "commands/doctor/doctor.slow",
   "custody/client/custody-keys.slow",
   "device/commands.slow",
+  "e2e/hardhat-swarm.scenario",
   "e2e/upgrade.scenario",
   "embedded/device.slow",
   "est/node/est.slow",
