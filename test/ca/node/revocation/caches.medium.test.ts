@@ -20,7 +20,7 @@ import { cacheableAnswer } from "../../../../src/ca/node/revocation/x509-routes.
 import { documentFile } from "../../../../src/ca/node/roots/root-documents.js";
 import { closeAll, onClose, serve } from "../../../base/net/server-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
-import { Programs } from "../../../e2e/tls-programs.js";
+import { MIRROR, Programs } from "../../../e2e/tls-programs.js";
 import { eventually } from "../../../e2e/waiting.js";
 import { withTool } from "../../../tools.js";
 import { groupSign, meshId, trust } from "../../core/fixtures.js";
@@ -30,6 +30,8 @@ const ROOT_CRL = "/crl/mesh-root.crl";
 /** One route for each way in which routes make their answers. */
 const PATHS = [CA_PATH.crl, CA_PATH.bundle, ROOT_CRL];
 const DAY = 86_400;
+/** The validator runs in this process, which can stall for longer than the example's 1.5 s. */
+const PATIENT_MIRROR = MIRROR.replace(/(proxy_(?:connect|read)_timeout) \w+;/g, "$1 60s;");
 
 /** Serves files on both ports. All its lists have one date, which lies before the requests. */
 class Validator {
@@ -93,7 +95,7 @@ const CACHES: Record<string, (programs: Programs) => Promise<(port: number) => P
     return async (port) => (path) => fetched(address, `http://127.0.0.1:${port}${path}`);
   },
   nginx: async (programs) => async (port) => {
-    const { host } = new URL(await programs.mirror(port));
+    const { host } = new URL(await programs.mirror(port, "", PATIENT_MIRROR));
     return (path) => fetched(host, path);
   },
 };
