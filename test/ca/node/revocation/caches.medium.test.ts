@@ -22,6 +22,7 @@ import { closeAll, onClose, serve } from "../../../base/net/server-fixture.js";
 import { removeScratchFolders, scratchFolder } from "../../../base/runtime/scratch.js";
 import { MIRROR, Programs } from "../../../e2e/tls-programs.js";
 import { eventually } from "../../../e2e/waiting.js";
+import { lastingPort } from "../../../ports.js";
 import { withTool } from "../../../tools.js";
 import { groupSign, meshId, trust } from "../../core/fixtures.js";
 
@@ -61,10 +62,11 @@ class Validator {
         return { ...(await route.handle(request)), maximumAge: 2 };
       },
     }));
-    const plain = await startPlainServer({ host: "127.0.0.1", port: 0, routes, log: silentLogger });
+    // Squid has the files of earlier tests under their ports, which the system could give out again.
+    const plain = await startPlainServer({ host: "127.0.0.1", port: await lastingPort(), routes, log: silentLogger });
     onClose(() => plain.close());
     const open = routes.map((route) => ({ ...route, method: "GET" as const, allowsPlain: true }));
-    const { server } = await serve({ routes: open, plainRoutes: true });
+    const { server } = await serve({ routes: open, plainRoutes: true, port: await lastingPort() });
     Object.assign(this.ports, { main: server.port, plain: plain.port });
   }
 
