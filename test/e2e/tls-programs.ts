@@ -19,6 +19,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 import { freePorts } from "../../src/base/net/free-ports.js";
+import { accepts } from "../../src/base/net/port-probe.js";
 import { run } from "../tools.js";
 import { guarded } from "./processes.js";
 import { eventually } from "./waiting.js";
@@ -177,7 +178,10 @@ export class Programs {
     // The name keeps its shared memory apart from that of other instances.
     const words = ["-N", "-d", "1", "-n", `test${port}`, "-f", join(folder, "squid.conf")];
     await this.#start("squid", words, folder, UNPRIVILEGED).until(/Accepting HTTP Socket connections/);
-    return { address: `127.0.0.1:${port}`, log: () => readFileSync(join(folder, "access.log"), "utf8") };
+    const address = `127.0.0.1:${port}`;
+    // Squid prints that line before it listens.
+    await eventually("squid listens", async () => (await accepts(address)) || undefined);
+    return { address, log: () => readFileSync(join(folder, "access.log"), "utf8") };
   }
 
   /** Starts tinyproxy with further directives. @returns its address */
