@@ -30,6 +30,8 @@ describe("the port in front of geth", function () {
 
   async function post(body: string, headers = {}): Promise<{ status: number | undefined; body: string }> {
     const sent = request(geth.url, { method: "POST", headers: { "content-type": "application/json", ...headers } });
+    // The refusal of a large request can arrive before its writing fails.
+    sent.on("error", () => undefined);
     const [answer] = (await once(sent.end(body), "response")) as [IncomingMessage];
     return { status: answer.statusCode, body: await text(answer) };
   }
