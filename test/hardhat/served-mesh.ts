@@ -1,6 +1,8 @@
 /** A Hardhat project in a scratch folder, and a node with a test mesh in place of `hardhat swarm`. */
 import { mkdirSync, writeFileSync } from "node:fs";
+import http from "node:http";
 import { dirname, join } from "node:path";
+import { mock } from "node:test";
 
 import { createHardhatRuntimeEnvironment } from "hardhat/hre";
 import type { HardhatUserConfig } from "hardhat/types/config";
@@ -31,7 +33,11 @@ export interface ServedMesh {
 export async function serveMesh(port: number): Promise<ServedMesh> {
   const url = `http://127.0.0.1:${port}`;
   const { network } = await projectWith({ swarmkeep: { port } });
-  const server = await network.createServer("default", "127.0.0.1", port);
+  // After a stall of this process, the server would close a connection that its client has just reused. Hardhat has no
+  // setting for that.
+  const create = http.createServer;
+  const creating = mock.method(http, "createServer", () => create({ keepAliveTimeout: 0 }));
+  const server = await network.createServer("default", "127.0.0.1", port).finally(() => creating.mock.restore());
   await server.listen();
   const connection = await network.create("swarm");
   const { anchor, contracts } = await deployTestMesh(connection.provider);
