@@ -182,7 +182,9 @@ function scenario(): void {
     const serials = new Map(goodDevices().map((device) => [device, device.certificate.serialNumber]));
     expect(await groupKeys.epoch()).to.equal(1n);
     await surviveOutage(async () => (await groupKeys.epoch()) === 2n);
-    for (const [{ certificate, name }, serial] of serials) expect(certificate.serialNumber, name).not.to.equal(serial);
+    // The old certificates still have more than a budget left, so nothing above has waited for their renewal.
+    for (const [device, serial] of serials)
+      await device.until("has renewed", () => device.certificate.serialNumber !== serial);
     expect(await registry.totalBurnt()).to.equal(0n);
   }).timeout(900_000);
 
