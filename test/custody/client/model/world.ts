@@ -13,6 +13,7 @@ import { type Rotation, createKey } from "../../../../src/custody/client/custody
 import { FakeClock } from "../../../../src/base/runtime/clock.js";
 import { scratchFolder } from "../../../base/runtime/scratch.js";
 import { CustodianServer, newKey, revokedPins } from "../custodian-servers.js";
+import { KEEPER } from "../keeper.js";
 import { Client } from "./client.js";
 import type { Ledger } from "./ledger.js";
 import { Machine } from "./machine.js";
@@ -95,7 +96,7 @@ export class World {
     const { custodians, threshold, mesh } = this.setting;
     for (let i = 0; i < custodians; i++) await this.newMachine();
     const servers = this.machines.map(({ server }) => server);
-    const key = newKey(servers, threshold, this.neighbour.identity.pin);
+    const key = { ...newKey(servers, threshold, this.neighbour.identity.pin), recoveryRecipients: [KEEPER] };
     this.neighbourKey = await this.neighbour.command((access) => createKey(access, NAME, key));
     for (const machine of this.machines) await machine.backUp();
     for (const client of this.#clients) this.backups.set(client, [await client.copyTo(this.newPath())]);
