@@ -4,6 +4,7 @@ import { getBytes, id } from "ethers";
 
 import { blstBls } from "../../../../src/base/runtime/blst.js";
 import { VOTE_KIND } from "../../../../src/committee/core/member-messages.js";
+import { approveRepair } from "../../../../src/committee/node/office/repair-approvals.js";
 import { blsPublicKey } from "../../../../src/ledger/points.js";
 import { closeAll, onClose } from "../../../base/net/server-fixture.js";
 import { removeScratchFolders } from "../../../base/runtime/scratch.js";
@@ -41,6 +42,11 @@ describe("a validator that was restored after it lost its disk", () => {
     validators.push(restored);
     await restored.start();
     const { status } = restored;
+    // It has had its share before, so the others repair it only with their operators' approval.
+    const account = restored.keys.wallet.address;
+    const { endpoint } = await mesh.registry.validator(account);
+    for (const { folder } of validators)
+      await approveRepair(folder, { account, endpoint, epoch: 1, expiry: Number(FAR) });
     await stepUntil("it has its share, and is silent", () => status.signer !== undefined && status.isDisputed);
     expect(status.doubts()).to.match(/`swarmkeep mesh handover` proposes now, or else after \d{4}-\d\d-\d\d/);
 

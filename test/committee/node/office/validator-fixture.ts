@@ -39,6 +39,7 @@ import { scratchFolder } from "../../../base/runtime/scratch.js";
 
 export class TestValidator {
   readonly keys: ValidatorKeys;
+  readonly folder: string;
   /** Folder of its ceremonies' state. */
   readonly ceremonies: string;
   status = new SigningStatus(new Projection());
@@ -47,12 +48,11 @@ export class TestValidator {
   failure: unknown;
   readonly #ledger: MeshLedger;
   readonly #source: LedgerSource;
-  readonly #folder: string;
   #module: CommitteeModule | undefined;
   #atEnd: (() => Promise<void> | void)[] = [];
 
   private constructor(ledger: MeshLedger, folder: string, keys: ValidatorKeys) {
-    [this.#ledger, this.#folder, this.keys] = [ledger, folder, keys];
+    [this.#ledger, this.folder, this.keys] = [ledger, folder, keys];
     this.ceremonies = join(folder, "ceremonies");
     this.#source = new LedgerSource({ endpoints: [ledger.endpoint], ownNode: true, finalityBlocks: 0 });
   }
@@ -88,9 +88,9 @@ export class TestValidator {
     const sender = new TransactionSender({ endpoint, wallet: keys.wallet, pollMs: 20 });
     atEnd(() => sender.close());
     const [identity, log, bls] = [keys.tls, silentLogger, blstBls];
-    const file = (name: string): string => join(this.#folder, name);
+    const file = (name: string): string => join(this.folder, name);
     const folder = {
-      path: this.#folder,
+      path: this.folder,
       file,
       folder: (name: string) => mkdir(file(name), { recursive: true }).then(() => file(name)),
     };
