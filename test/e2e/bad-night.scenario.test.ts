@@ -135,10 +135,11 @@ function scenario(): void {
     await expectOnlyRevokedRefused();
     await restart();
     await eventually("the committee has caught up", async () => (await isBack()) || undefined, 300);
+    // A certificate that is due for renewal can still cover one budget, but not two.
     for (const device of goodDevices()) {
       await device.until(
-        "can survive another outage",
-        () => Date.parse(device.certificate.validTo) > Date.now() + 1_000 * BUDGET,
+        "has no renewal due",
+        () => Date.parse(device.certificate.validTo) > Date.now() + 2_000 * BUDGET,
       );
     }
     await revokeLamps();
@@ -182,9 +183,7 @@ function scenario(): void {
     const serials = new Map(goodDevices().map((device) => [device, device.certificate.serialNumber]));
     expect(await groupKeys.epoch()).to.equal(1n);
     await surviveOutage(async () => (await groupKeys.epoch()) === 2n);
-    // The old certificates still have more than a budget left, so nothing above has waited for their renewal.
-    for (const [device, serial] of serials)
-      await device.until("has renewed", () => device.certificate.serialNumber !== serial);
+    for (const [{ certificate, name }, serial] of serials) expect(certificate.serialNumber, name).not.to.equal(serial);
     expect(await registry.totalBurnt()).to.equal(0n);
   }).timeout(900_000);
 
