@@ -79,8 +79,8 @@ describe("keys in shards in a swarm of processes", () => {
   }
 
   it("a run that was killed continues, and repeats no completed step", async () => {
-    // At its fifth file, the shards are delivered to their holders, and the entries are not.
-    const { signal } = await command(generate(), { SWARMKEEP_FAILPOINT: "atomic-file.before-rename:5" }).ended;
+    // At its sixth file, the shards are delivered to their holders, and the entries are not.
+    const { signal } = await command(generate(), { SWARMKEEP_FAILPOINT: "atomic-file.before-rename:6" }).ended;
     expect(signal).to.equal("SIGKILL");
     const entries = await readFile(join(run(1), "devices.bin"));
     const left = JSON.parse(await readFile(join(run(1), "run.json"), "utf8")) as object;
@@ -237,8 +237,10 @@ describe("keys in shards in a swarm of processes", () => {
         const { terms, holdersHash } = await contract.mapOf(fleetId, 0, line.version);
         const status = await contract.statusAt(fleetId, 0, line.version, Math.floor(Date.now() / 1000));
         expect(line).to.include({ root: terms.root, status: STATUSES[Number(status)] });
-        for (const name of ["threshold", "shards", "replicas", "validFrom", "graceSeconds", "rotationSeconds"] as const)
+        for (const name of ["threshold", "shards", "replicas", "validFrom", "rotationSeconds"] as const)
           expect(line[name], name).to.equal(Number(terms[name]));
+        // An invalidation ends a version at once, whatever its terms say.
+        expect(line.graceSeconds).to.equal(line.status === "invalidated" ? 0 : Number(terms.graceSeconds));
         const { keepers = [] } = await page<VersionDetail>(`/shards/${fleetId}/0/${line.version}`);
         const holders = keepers.map(({ tlsPin, endpoint }) => ({ tlsPin: getBytes(tlsPin), endpoint }));
         expect(keccak256(encodeHolders(holders)), `holders of version ${line.version}`).to.equal(holdersHash);
