@@ -33,8 +33,8 @@ export async function checkCertificate(device: Device): Promise<void> {
   if (device.mesh.company !== undefined) await expectUnderCompany(device.mesh, device.credentials.chain);
 
   expect(endOf(own), "ends no later than its issuer").to.be.at.most(endOf(issuer));
-  // A policy cuts certificates to the day for which its records last.
-  const days = device.hasPolicy ? 1 : Number.parseInt(setup.lifetime, 10);
+  // A policy cuts certificates to the four days for which its records last by default.
+  const days = Math.min(device.hasPolicy ? 4 : Infinity, Number.parseInt(setup.lifetime, 10));
   const wanted = Date.parse(own.validFrom) / 1000 + days * 86_400;
   expect(endOf(own), "lifetime").to.be.closeTo(Math.min(wanted, endOf(issuer)), SLACK_SECONDS);
 
