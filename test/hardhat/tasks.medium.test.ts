@@ -101,16 +101,22 @@ describe("the Hardhat plugin", () => {
     expect(existsSync(join(path, "passphrase"))).to.equal(true);
 
     markAsDisposable(path);
-    writeFileSync(join(path, "start.json"), JSON.stringify({ persist: true }));
-    await renewFolder(path);
-    expect(existsSync(join(path, "passphrase")), "a mesh with its own chain").to.equal(true);
-
-    writeFileSync(join(path, "start.json"), JSON.stringify({ rpc: { url: "http://127.0.0.1:8545" } }));
     const running = await openDataFolder(path, OWN_MESH);
     expect(await codeOf(renewFolder(path)).finally(() => running.close())).to.equal("folder-locked");
     await renewFolder(path);
     expect(readdirSync(dirname(path))).to.deep.equal(["mesh"]);
     expect(readdirSync(path)).to.include(".gitignore").and.not.include("passphrase");
+  });
+
+  it("keeps a mesh that `up` has founded after the task failed early, on a node or with its own chain", async () => {
+    for (const state of [{ rpc: { url: "http://127.0.0.1:8545" } }, { persist: true }]) {
+      const path = join(await scratchFolder(), "mesh");
+      await renewFolder(path);
+      writeFileSync(join(path, "passphrase"), "");
+      writeFileSync(join(path, "start.json"), JSON.stringify(state));
+      await renewFolder(path);
+      expect(readdirSync(path), JSON.stringify(state)).to.include("passphrase");
+    }
   });
 
   it("deletes the keys behind a linked folder, and keeps the link", async () => {

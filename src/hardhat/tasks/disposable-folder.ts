@@ -6,29 +6,28 @@ import { existsSync, readFileSync, readdirSync, realpathSync, writeFileSync } fr
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import * as v from "../../base/encoding/schema.js";
 import { hasDataFolder, openDataFolder } from "../../base/runtime/data-folder.js";
 import { SwarmkeepError, hasCode } from "../../base/runtime/errors.js";
 import { makeLinkedFolder } from "../../base/runtime/linked-folder.js";
 import { isLockEntry } from "../../base/runtime/lock.js";
 import { OWN_MESH } from "../../terminal/contexts.js";
 
-/** The mark also keeps the folder's keys out of the project's repository. */
-const MARK = {
-  file: ".gitignore",
-  text: "# The keys and logs of `hardhat swarm`, whose next start deletes this folder.\n*\n",
+/** Holds the folder's mark, and keeps its keys out of the project's repository. */
+const MARK_FILE = ".gitignore";
+const MARKS = {
+  starting: "# The keys and logs of a local mesh.\n*\n",
+  disposable: "# The keys and logs of `hardhat swarm`, whose next start deletes this folder.\n*\n",
 } as const;
 /** The settings of src/local/workspace.ts, whose module takes too long to load a second time. */
 const STATE_FILE = "start.json";
-const ON_A_NODE = v.object({ rpc: v.anyObject });
 
 /** Call it only for a folder whose mesh is on the task's own node. */
 export function markAsDisposable(folder: string): void {
-  writeFileSync(join(folder, MARK.file), MARK.text);
+  writeFileSync(join(folder, MARK_FILE), MARKS.disposable);
 }
 
 /**
- * Deletes a marked folder, and marks the new one before any key is in it. Leaves another mesh's folder as it is.
+ * Deletes a disposable folder, and marks the new one before any key is in it. Leaves another mesh's folder as it is.
  * @throws SwarmkeepError `folder-locked`, `folder-role`, `folder-not-empty`
  */
 export async function renewFolder(given: string): Promise<void> {
@@ -37,23 +36,22 @@ export async function renewFolder(given: string): Promise<void> {
   // Deleting a link would leave the keys at its target.
   const path = realpathSync(given);
   const isDataFolder = await hasDataFolder(path);
-  if (isDataFolder && isMarked(path)) {
-    // Rename it under its lock, so that neither a running mesh nor half of a folder is left at its path.
+  if (isDataFolder && isDisposable(path)) {
+    // Opening fails while a mesh runs in it. Rename it first, so that a kill leaves no half of a folder at its path.
     const earlier = await (await openDataFolder(path, OWN_MESH)).setAside();
     await rm(earlier, { recursive: true });
   } else if (isDataFolder && existsSync(join(path, STATE_FILE))) return;
   else expectEmpty(path);
   const folder = await openDataFolder(path, OWN_MESH);
-  markAsDisposable(path);
+  writeFileSync(join(path, MARK_FILE), MARKS.starting);
   await folder.close();
 }
 
-/** The mark does not count for a mesh with its own chain, which `up` may have founded after an interrupted start. */
-function isMarked(folder: string): boolean {
-  const read = (name: string): string | undefined =>
-    existsSync(join(folder, name)) ? readFileSync(join(folder, name), "utf8") : undefined;
-  const state = read(STATE_FILE);
-  return read(MARK.file) === MARK.text && (state === undefined || v.tryJson(ON_A_NODE, state) !== undefined);
+/** The first mark counts only without a mesh, since `up` may have founded one there after an interrupted start. */
+function isDisposable(folder: string): boolean {
+  const file = join(folder, MARK_FILE);
+  const mark = existsSync(file) ? readFileSync(file, "utf8") : undefined;
+  return mark === MARKS.disposable || (mark === MARKS.starting && !existsSync(join(folder, STATE_FILE)));
 }
 
 /** Replaces the error of `up` for a folder with another chain's mesh, whose advice names options that the task lacks. */

@@ -70,7 +70,7 @@ async function run(hre: HardhatRuntimeEnvironment, givenDevices: string | undefi
       oneProcess: true,
       artifacts: [paths.artifacts, deployments],
       onSigning({ link }) {
-        // The folder is a new one if that of `deploy.ts` was renamed.
+        // Only now is the folder's mesh known to be on this task's node.
         markAsDisposable(folder);
         console.log(`\nexplorer  ${link("/")}\n`);
       },
